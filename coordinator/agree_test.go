@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
@@ -84,7 +85,7 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 			t.Fatalf("line %d: %s\nthe states differ:\n%s\n\n%s", number+1, line, da, db)
 		}
 	}
-	for _, c := range saga.Commands() {
+	for _, c := range programs.Commands() {
 		if c.Row.Flags&command.Internal == 0 && len(c.Row.Subs) == 0 && c.Row.Route != command.RouteRefuse && !covered[c.Row.Name] && isTop(a, c.Row) {
 			t.Errorf("testdata/agree.txt has no line with %s", c.Row.Name)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -66,8 +67,8 @@ type Options struct {
 // Start makes the table and starts the shards.
 func Start(o Options) (*Node, error) {
 	engineCommands := shard.Commands()
-	programs := append(saga.Commands(), o.Programs...)
-	table, err := command.NewTable(topRows(engineCommands, programs, o.Locals))
+	spanning := append(programs.Commands(), o.Programs...)
+	table, err := command.NewTable(topRows(engineCommands, spanning, o.Locals))
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
@@ -78,7 +79,7 @@ func Start(o Options) (*Node, error) {
 	if n.System == nil {
 		n.System = system.New(o.Logger)
 	}
-	n.Env = saga.NewEnv(table, directory.Even(0), nil, programs)
+	n.Env = saga.NewEnv(table, directory.Even(0), nil, spanning)
 	n.Env.Log = o.Log
 	n.Env.Config.Store(o.Config)
 	n.Env.Tracking = o.Tracking

@@ -19,7 +19,7 @@ var doors = map[string][]string{
 	"github.com/yuin/gopher-lua":              {"coordinator/script"},
 	"github.com/spf13/cobra":                  {"cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
-	"github.com/zeebo/xxh3":                   {"shard/keyspace", "shard/locks", "shard/rdb", "coordinator/saga"},
+	"github.com/zeebo/xxh3":                   {"shard/keyspace", "shard/locks", "shard/rdb", "coordinator/programs"},
 	"golang.org/x/sys":                        {"actors/clock", "shard/data", "shard/disk", "gateway/netloop", "gateway/figures", "bench/load", "bench/terminal/terminaltest"},
 	"github.com/prometheus/client_golang":     {"gateway/metrics"},
 	"golang.org/x/term":                       {"bench/terminal"},

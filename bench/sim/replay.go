@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -72,7 +73,7 @@ func newReference(w *World) (*reference, func()) {
 	for !h.Mailbox.TryAcquire() { // the actor's own first message
 	}
 	h.Mailbox.Release()
-	env := saga.NewEnv(s.table, directory.Even(1), []*shard.Handle{h}, saga.Commands())
+	env := saga.NewEnv(s.table, directory.Even(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, ended: map[string]*process{}, moved: map[int]bool{}}
 	return r, func() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
@@ -31,14 +32,14 @@ type Setup struct {
 
 // NewSetup returns a setup for worlds of so many shards.
 func NewSetup(shards int) (*Setup, error) {
-	engines, programs := shard.Commands(), saga.Commands()
-	table, err := command.NewTable(topRows(engines, programs), []*command.Row{&selectRow})
+	engines, spanning := shard.Commands(), programs.Commands()
+	table, err := command.NewTable(topRows(engines, spanning), []*command.Row{&selectRow})
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
 	return &Setup{
 		shards: shards, table: table, handlers: engine.Handlers(table, engines), config: engine.DefaultConfig(),
-		slots: directory.Even(shards), programs: programs, scripts: script.New(script.Options{}),
+		slots: directory.Even(shards), programs: spanning, scripts: script.New(script.Options{}),
 	}, nil
 }
 

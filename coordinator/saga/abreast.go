@@ -150,9 +150,3 @@ func roundAbreast(t *Tx, list []abreast) {
 	}
 	g.heads.Buf = w.Buf
 }
-
-// abreast tells whether the program runs in a group.
-func (t *Tx) abreast() bool {
-	r, ok := t.exec.(*run)
-	return ok && r.abreast
-}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Scripts often look up names, with SCAN or SMEMBERS, and then use one key after the other. Such keys are not declared,
@@ -41,7 +42,7 @@ func (h *heard) next() []byte {
 			h.at += end
 			continue
 		}
-		text, size := bulk(line)
+		text, size := reply.Bulk(line)
 		h.at += size
 		return text
 	}

@@ -2,25 +2,12 @@ package saga
 
 import "slices"
 
-// Commands are all commands that span shards.
+// Commands are those that run other commands: transactions, scripts and groups. Package programs has the rest.
 func Commands() []Command {
 	return slices.Concat(
-		bitmapCommands,
-		broadcastCommands,
-		genericCommands,
-		geoCommands,
 		groupCommands,
-		hyperloglogCommands,
-		dumpCommands,
-		readCommands,
-		setCommands,
-		sortCommands,
-		streamCommands,
-		stringCommands,
 		transactionCommands,
 		evalCommands,
-		listCommands,
 		watchCommands,
-		zsetCommands,
 	)
 }

@@ -20,7 +20,7 @@ type run struct {
 	hurries bool   // others wait for this goroutine
 	long    bool   // it was stopped, as it takes too long for this goroutine
 	final   []Step // which the shards carry out when they prepare: see Tx.Finish
-	replies bool   // to the final step is the end of out: see the function last
+	replies bool   // to the final step is the end of out: see Tx.Last
 	copying
 
 	steps []Step        // wanted, with

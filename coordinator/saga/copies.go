@@ -37,10 +37,3 @@ func (t *Tx) remember(keys [][]byte) {
 	}
 	t.Do(steps)
 }
-
-// emptied tells clients, once the saga is committed, that databases were emptied or exchanged.
-func (t *Tx) emptied() {
-	if f := t.env.Emptied; f != nil {
-		t.Defer(f)
-	}
-}

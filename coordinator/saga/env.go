@@ -1,8 +1,10 @@
 package saga
 
 import (
+	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/participant"
@@ -83,7 +85,6 @@ type registry struct {
 // spares has memory that waits for its next use.
 type spares struct {
 	workspaces chan *workspace
-	sortRooms  chan *sortRoom
 }
 
 // counters have the last numbers that this process has given.
@@ -109,7 +110,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 			inWorkspace: make([]bool, table.Len()),
 			byName:      map[string]*command.Info{},
 		},
-		spares: spares{make(chan *workspace, keptWorkspaces), make(chan *sortRoom, keptSortRooms)},
+		spares: spares{make(chan *workspace, keptWorkspaces)},
 	}
 	byRow := map[*command.Row]Command{}
 	for _, c := range commands {
@@ -129,7 +130,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 			e.ones[id] = e.byName[plan.One]
 		}
 	}
-	e.group, e.repeat, e.DBSize = e.byName[groupName], e.byName[repeatName], e.byName[dbsizeRow.Name]
+	e.group, e.repeat, e.DBSize = e.byName[groupName], e.byName[repeatName], e.byName["dbsize"]
 	e.Open(slots, shards)
 	return e
 }
@@ -217,8 +218,8 @@ func (e *Env) strange(steps []Step) bool {
 	})
 }
 
-// keyAt returns the position of the key of a command with one key, 0 if it has none.
-func (e *Env) keyAt(cmd *command.Info, args [][]byte) int {
+// KeyAt returns the position of the key of a command with one key, 0 if it has none.
+func (e *Env) KeyAt(cmd *command.Info, args [][]byte) int {
 	if cmd.KeyPos > 0 {
 		return cmd.KeyPos
 	}
@@ -229,3 +230,6 @@ func (e *Env) keyAt(cmd *command.Info, args [][]byte) int {
 	}
 	return keys[0].Pos
 }
+
+// Dial connects to another server. Each Read and Write of the connection fails after the timeout.
+type Dial func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error)

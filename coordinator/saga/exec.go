@@ -80,7 +80,7 @@ func unchanged(t *Tx, watches []Watch) bool {
 			w := &watches[i]
 			steps[i] = Step{Cmd: cmd, Args: [][]byte{nil, w.Key, num.AppendInt(nil, w.Version)}, Key: 1}
 		}
-		if t.Do(steps); sumReplies(steps) < int64(n) {
+		if t.Do(steps); SumReplies(steps) < int64(n) {
 			return false
 		}
 		watches = watches[n:]

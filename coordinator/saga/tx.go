@@ -47,9 +47,6 @@ type Command struct {
 	Shares func(args [][]byte) bool
 }
 
-// always is Command.Shares of programs that only read.
-func always([][]byte) bool { return true }
-
 // Step is one engine command of a program.
 type Step struct {
 	Cmd  *command.Info
@@ -71,6 +68,9 @@ type Step struct {
 
 	from, to int // of Reply, in the writer that took it
 }
+
+// Offset returns where Reply begins in the writer that Tx.DoIn was given.
+func (s *Step) Offset() int { return s.from }
 
 // Call is a command, transaction or script that a gateway wants carried out. Its memory is the
 // caller's. A call by messages needs memory of its own until it is done, see Own.
@@ -189,6 +189,22 @@ type buffers struct {
 	index   []uint64
 }
 
+// Mark returns a mark for Drop.
+func (b *buffers) Mark() int { return len(b.scratch.Buf) }
+
+// Drop lets the next steps use the memory of the replies that have come since the mark.
+func (b *buffers) Drop(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
+
+// Index returns n zeros, for a hash table, in memory that the next Index uses again.
+func (b *buffers) Index(n int) []uint64 {
+	if cap(b.index) < n {
+		b.index = make([]uint64, n)
+	}
+	b.index = b.index[:n]
+	clear(b.index)
+	return b.index
+}
+
 // Do runs steps and sets their Reply.
 func (t *Tx) Do(steps []Step) {
 	t.exec.do(t, steps, &t.scratch)
@@ -205,21 +221,14 @@ func (t *Tx) Finish(steps []Step) {
 	t.Do(steps)
 }
 
-// last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.
-func last(t *Tx, s Step) {
+// Last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.
+func (t *Tx) Last(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.abreast {
 		r.final, r.replies = []Step{s}, true
 		return
 	}
 	t.one[0] = s
 	t.Into(t.one[:])
-}
-
-// travels tells whether steps run at other nodes, perhaps, so that rounds cost more than what they bring. While nodes are of
-// several versions it is false: some may not know the steps that save rounds.
-func travels(t *Tx) bool {
-	_, ok := t.exec.(*run)
-	return ok && !t.env.directory().Mixed
 }
 
 // hand sets the steps' replies, which are in scratch.
@@ -286,7 +295,7 @@ func (t *Tx) Env() *Env { return t.env }
 func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	switch cmd.Route {
 	case command.RouteSingle:
-		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.keyAt(cmd, args), Unheard: t.unheard}
+		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), Unheard: t.unheard}
 		t.exec.do(t, t.one[:], t.Out)
 	case command.RouteLocal:
 		t.exec.local(t, cmd, args)
@@ -316,3 +325,12 @@ func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.then = Queued{cmd, args}
 
 // Defer makes f run once the saga is committed. It is for effects that cannot be undone.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
+
+// SumReplies adds up replies that are integers.
+func SumReplies(steps []Step) (sum int64) {
+	for i := range steps {
+		v, _ := reply.Parse(steps[i].Reply)
+		sum += v.Int
+	}
+	return sum
+}

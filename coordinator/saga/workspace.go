@@ -54,17 +54,17 @@ type keyNames struct {
 
 const (
 	// maxWorkspaceKeys is how many declared keys a workspace has at most, maxWorkspaceCopies how
-	// many keys, and maxWorkspaceValue about how many bytes each.
+	// many keys, and MaxWorkspaceValue about how many bytes each.
 	maxWorkspaceKeys   = 16
 	maxWorkspaceCopies = 1024
-	maxWorkspaceValue  = 16 << 10
+	MaxWorkspaceValue  = 16 << 10
 	// workspaceMargin is the shortest time to live of a key in a workspace, in milliseconds. It is
 	// longer than a saga takes whose coordinator dies.
 	workspaceMargin = 10_000
-	// maxWorkspaceSteps is how many writes may be pending, and maxWorkspaceBytes how many bytes
+	// maxWorkspaceSteps is how many writes may be pending, and MaxWorkspaceBytes how many bytes
 	// of their words: they all travel with one order.
 	maxWorkspaceSteps = 1024
-	maxWorkspaceBytes = 64 << 10
+	MaxWorkspaceBytes = 64 << 10
 	// keptWorkspaces is how many idle workspaces a node keeps, and keptWorkspaceBytes how much
 	// memory each may have.
 	keptWorkspaces     = 8
@@ -185,7 +185,7 @@ func (p *pending) room(steps []Step) bool {
 			size += len(w)
 		}
 	}
-	return len(p.steps)+len(steps) <= maxWorkspaceSteps && size <= maxWorkspaceBytes
+	return len(p.steps)+len(steps) <= maxWorkspaceSteps && size <= MaxWorkspaceBytes
 }
 
 // do runs the steps.

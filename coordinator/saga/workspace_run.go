@@ -33,7 +33,7 @@ func (r *run) fetch() {
 func (r *run) bring(names [][]byte) {
 	t := &r.tx
 	look := t.Find("~image")
-	most, life := strconv.AppendInt(nil, maxWorkspaceValue, 10), strconv.AppendInt(nil, workspaceMargin, 10)
+	most, life := strconv.AppendInt(nil, MaxWorkspaceValue, 10), strconv.AppendInt(nil, workspaceMargin, 10)
 	steps := make([]Step, len(names))
 	for i, name := range names {
 		steps[i] = Step{Cmd: look, Args: [][]byte{nil, name, most, life}, Key: 1}

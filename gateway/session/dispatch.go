@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -83,7 +84,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	case req.Waits && engine.Left(h.Engine) && info.Flags&command.ReadOnly != 0:
 		r.release()
 		call := &s.w.call
-		*call = saga.Call{Cmd: env.Find(saga.LongRead), Args: args, DB: s.DB}
+		*call = saga.Call{Cmd: env.Find(programs.LongRead), Args: args, DB: s.DB}
 		r.call(call, nil)
 	case req.Waits:
 		r.release()

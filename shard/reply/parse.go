@@ -63,3 +63,17 @@ func mustInt(line []byte) int64 {
 	}
 	return n
 }
+
+// Bulk returns the text of the bulk string at the beginning of b, nil for a null, and its encoded size. b comes from a
+// shard.
+func Bulk(b []byte) (text []byte, size int) {
+	if b[1] == '-' {
+		return nil, len("$-1\r\n")
+	}
+	n, at := 0, 1
+	for ; b[at] != '\r'; at++ {
+		n = n*10 + int(b[at]-'0')
+	}
+	at += len("\r\n")
+	return b[at : at+n : at+n], at + n + len("\r\n")
+}

@@ -1,0 +1,171 @@
+package programs
+
+import (
+	"encoding/binary"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var bitmapCommands = []saga.Command{{Row: &bitopRow, Run: bitop}}
+
+var bitopRow = command.Row{
+	Name:       "bitop",
+	Number:     7,
+	Group:      command.GroupBitmap,
+	Since:      "2.6.0",
+	Summary:    "Combines strings bit by bit (AND, OR, XOR, NOT) into a key",
+	Complexity: "O(N), N the bytes of the longest string",
+	Arity:      -4,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatBitmap,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 3}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "operation", Type: command.ArgString},
+		{Name: "destkey", Type: command.ArgKey},
+		{Name: "key", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+	},
+}
+
+const errBitopNot reply.Error = "ERR BITOP NOT must be called with a single source key."
+
+// bitFold joins one more source to the result so far, which is as long as the
+// longest source; what a source lacks counts as zeros.
+type bitFold func(result, source []byte)
+
+func bitop(t *saga.Tx) {
+	var fold bitFold
+	negate := false
+	switch op := t.Args[1]; {
+	case engine.IsWord(op, "AND"):
+		fold = foldAnd
+	case engine.IsWord(op, "OR"):
+		fold = foldOr
+	case engine.IsWord(op, "XOR"):
+		fold = foldXor
+	case engine.IsWord(op, "NOT"):
+		negate = true
+	default:
+		t.Out.Error(reply.ErrSyntax)
+		return
+	}
+	if negate && len(t.Args) != 4 {
+		t.Out.Error(errBitopNot)
+		return
+	}
+	sources, longest, ok := readSources(t, t.Args[3:])
+	if !ok {
+		return
+	}
+	t.Way().Long(longest * len(sources) / bytesAsElement)
+	if longest == 0 {
+		t.Finish([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
+		t.Out.Int(0)
+		return
+	}
+	var result []byte
+	if longest < data.LeastExtent {
+		result = make([]byte, longest)
+	} else {
+		room := data.NewExtent(longest)
+		defer room.Withdraw()
+		result = room.Offer(room.Room()[:longest])
+		clear(result[len(sources[0]):])
+	}
+	copy(result, sources[0])
+	for _, s := range sources[1:] {
+		fold(result, s)
+	}
+	if negate {
+		for i := range result {
+			result[i] = ^result[i]
+		}
+	}
+	t.Finish([]saga.Step{{Cmd: t.Find("~settext"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
+	t.Out.Int(int64(longest))
+}
+
+// bytesAsElement is how many bytes are combined in the time in which a set stores an element.
+const bytesAsElement = 1 << 10
+
+// readSources returns the strings of the keys and the length of the longest,
+// or writes the error of the first key that holds another type.
+func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
+	text := t.Find("~text")
+	steps := t.Steps(len(keys))
+	for i := range steps {
+		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
+	}
+	var lent [][]byte
+	t.DoIn(&reply.Writer{Proto: reply.RESP2, Lent: &lent}, steps)
+	sources = make([][]byte, len(steps))
+	for i := range steps {
+		if len(steps[i].Reply) == 0 {
+			sources[i], lent = lent[0], lent[1:]
+			longest = max(longest, len(sources[i]))
+			continue
+		}
+		v, _ := reply.Parse(steps[i].Reply)
+		if v.IsError() {
+			t.Out.Error(reply.Error(v.Bulk))
+			return nil, 0, false
+		}
+		sources[i] = v.Bulk
+		longest = max(longest, len(v.Bulk))
+	}
+	return sources, longest, true
+}
+
+func foldAnd(result, source []byte) {
+	clear(result[len(source):])
+	result = result[:len(source)]
+	le := binary.LittleEndian
+	for len(source) >= 32 {
+		r, s := result[:32], source[:32]
+		le.PutUint64(r, le.Uint64(r)&le.Uint64(s))
+		le.PutUint64(r[8:], le.Uint64(r[8:])&le.Uint64(s[8:]))
+		le.PutUint64(r[16:], le.Uint64(r[16:])&le.Uint64(s[16:]))
+		le.PutUint64(r[24:], le.Uint64(r[24:])&le.Uint64(s[24:]))
+		result, source = result[32:], source[32:]
+	}
+	for i, b := range source {
+		result[i] &= b
+	}
+}
+
+func foldOr(result, source []byte) {
+	le := binary.LittleEndian
+	for len(source) >= 32 {
+		r, s := result[:32], source[:32]
+		le.PutUint64(r, le.Uint64(r)|le.Uint64(s))
+		le.PutUint64(r[8:], le.Uint64(r[8:])|le.Uint64(s[8:]))
+		le.PutUint64(r[16:], le.Uint64(r[16:])|le.Uint64(s[16:]))
+		le.PutUint64(r[24:], le.Uint64(r[24:])|le.Uint64(s[24:]))
+		result, source = result[32:], source[32:]
+	}
+	for i, b := range source {
+		result[i] |= b
+	}
+}
+
+func foldXor(result, source []byte) {
+	le := binary.LittleEndian
+	for len(source) >= 32 {
+		r, s := result[:32], source[:32]
+		le.PutUint64(r, le.Uint64(r)^le.Uint64(s))
+		le.PutUint64(r[8:], le.Uint64(r[8:])^le.Uint64(s[8:]))
+		le.PutUint64(r[16:], le.Uint64(r[16:])^le.Uint64(s[16:]))
+		le.PutUint64(r[24:], le.Uint64(r[24:])^le.Uint64(s[24:]))
+		result, source = result[32:], source[32:]
+	}
+	for i, b := range source {
+		result[i] ^= b
+	}
+}

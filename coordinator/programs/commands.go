@@ -1,0 +1,37 @@
+package programs
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+)
+
+// Commands are all commands that span shards.
+func Commands() []saga.Command {
+	return slices.Concat(
+		saga.Commands(),
+		bitmapCommands,
+		broadcastCommands,
+		genericCommands,
+		geoCommands,
+		hyperloglogCommands,
+		dumpCommands,
+		readCommands,
+		setCommands,
+		sortCommands,
+		streamCommands,
+		stringCommands,
+		listCommands,
+		zsetCommands,
+	)
+}
+
+// always is Command.Shares of programs that only read.
+func always([][]byte) bool { return true }
+
+// emptied tells clients, once the saga is committed, that databases were emptied or exchanged.
+func emptied(t *saga.Tx) {
+	if f := t.Env().Emptied; f != nil {
+		t.Defer(f)
+	}
+}

@@ -1,0 +1,235 @@
+package programs
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/generic"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var dumpCommands = []saga.Command{
+	{Row: &dumpRow, Run: dumpKey, Shares: always},
+	{Row: &restoreRow, Run: restore},
+	{Row: &restoreAskingRow, Run: restore},
+	{Row: &migrateRow, Run: migrate, Computes: true},
+}
+
+var dumpRow = command.Row{
+	Name:       "dump",
+	Number:     322,
+	Group:      command.GroupGeneric,
+	Since:      "2.6.0",
+	Summary:    "Replies with a value as bytes that RESTORE takes",
+	Complexity: "O(N), N the bytes of the value",
+	Arity:      2,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatKeyspace,
+	Keys:       command.Key1(command.RO | command.Access),
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+	},
+}
+
+var restoreAskingRow = func() command.Row {
+	r := restoreRow
+	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|command.Asking
+	r.SysCmd = true
+	r.Summary = "RESTORE as MIGRATE sends it to another node of a Redis Cluster"
+	return r
+}()
+
+func dumpKey(t *saga.Tx) {
+	payload, _, there := dumped(t, t.Args[1])
+	if !there {
+		t.Out.Null()
+		return
+	}
+	t.Out.Bulk(payload)
+}
+
+// dumped returns the payload of a key's value, and for how many milliseconds it lives, 0: for ever. A value that is
+// large enough to have several parts leaves the event loop.
+func dumped(t *saga.Tx, key []byte) (payload []byte, life int64, there bool) {
+	from := t.Mark()
+	for place := int64(0); ; {
+		v, _ := reply.Parse(t.Ask(t.Find("~dump"), nil, key, num.AppendInt(nil, place)))
+		if v.Bulk == nil {
+			return nil, 0, false
+		}
+		payload = append(payload, v.Bulk[generic.DumpHeader:]...)
+		if place = int64(binary.LittleEndian.Uint64(v.Bulk)); place == 0 {
+			return rdb.AppendFooter(payload), int64(binary.LittleEndian.Uint64(v.Bulk[8:])), true
+		}
+		t.Way().LeaveLoop()
+		t.Drop(from) // the payload has the part
+	}
+}
+
+var restoreRow = command.Row{
+	Name:       "restore",
+	Number:     323,
+	Group:      command.GroupGeneric,
+	Since:      "2.6.0",
+	Summary:    "Makes a key of the bytes that DUMP has replied with",
+	Complexity: "O(N), N the bytes of the value; for a sorted set also O(M*log(M)), M its elements",
+	Arity:      -4,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Keys:       command.Key1(command.OW | command.Update),
+	Route:      command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+		{Name: "ttl", Type: command.ArgInteger},
+		{Name: "serialized-value", Type: command.ArgString},
+		{Name: "replace", Type: command.ArgPureToken, Token: "REPLACE", Since: "3.0.0", Optional: true},
+		{Name: "absttl", Type: command.ArgPureToken, Token: "ABSTTL", Since: "5.0.0", Optional: true},
+		{Name: "seconds", Type: command.ArgInteger, Token: "IDLETIME", Since: "5.0.0", Optional: true},
+		{Name: "frequency", Type: command.ArgInteger, Token: "FREQ", Since: "5.0.0", Optional: true},
+	},
+	History: []command.Change{
+		{Since: "3.0.0", What: "Takes `REPLACE`."},
+		{Since: "5.0.0", What: "Takes `ABSTTL`."},
+		{Since: "5.0.0", What: "Takes `IDLETIME` and `FREQ`."},
+	},
+}
+
+const (
+	errBusyKey  reply.Error = "BUSYKEY Target key name already exists."
+	errIdleTime reply.Error = "ERR Invalid IDLETIME value, must be >= 0"
+	errFreq     reply.Error = "ERR Invalid FREQ value, must be >= 0 and <= 255"
+	errTTL      reply.Error = "ERR Invalid TTL value, must be >= 0"
+	errFooter   reply.Error = "ERR DUMP payload version or checksum are wrong"
+	errPayload  reply.Error = "ERR Bad data format"
+)
+
+// restoreLoop is from how many bytes on a payload leaves the event loop.
+const restoreLoop = 128 << 10
+
+func restore(t *saga.Tx) {
+	o, refusal := parseRestore(t.Args)
+	if refusal != "" {
+		t.Out.Error(refusal)
+		return
+	}
+	if len(t.Args[3]) > restoreLoop {
+		t.Way().LeaveLoop()
+	}
+	key := t.Args[1]
+	there := present(t, key)
+	if there && !o.replace {
+		t.Out.Error(errBusyKey)
+		return
+	}
+	ttl, ok := num.ParseInt(t.Args[2])
+	switch {
+	case !ok:
+		t.Out.Error(reply.ErrNotInteger)
+		return
+	case ttl < 0:
+		t.Out.Error(errTTL)
+		return
+	}
+	entry := keyspace.Entry{Name: key, DB: uint8(t.DB)}
+	if o.absolute {
+		entry.Expiry, ttl = ttl, 0
+	}
+	first, parts, err := readOnce(t, &entry)
+	switch {
+	case errors.Is(err, rdb.ErrFooter):
+		t.Out.Error(errFooter)
+		return
+	case errors.Is(err, rdb.ErrNotThere):
+		t.Out.Error(errPayload + ": " + reply.Error(errors.Unwrap(err).Error()))
+		return
+	case err != nil:
+		t.Out.Error(errPayload)
+		return
+	}
+	t.Out.OK()
+	last := [][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.use(t))}
+	switch {
+	case entry.Expiry != 0 && entry.Expiry <= t.Now:
+		if there {
+			t.Finish([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
+		}
+	case parts == 1:
+		t.Finish([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, last...), Key: 1}})
+	default:
+		loadParts(t, &entry, parts, last)
+	}
+}
+
+// readOnce reads the payload. If it has several parts it keeps none of them, as it may stand for far more bytes than
+// it has.
+func readOnce(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
+	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), false, func(ops []byte) []byte {
+		first = ops
+		parts++
+		return ops
+	})
+	return first, parts, err
+}
+
+// loadParts gives the key a value that has several parts. The payload has no error.
+func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
+	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), true, func(ops []byte) []byte {
+		args := [][]byte{nil, entry.Name, ops}
+		if parts--; parts == 0 {
+			args = append(args, last...)
+		}
+		t.Ask(t.Find("~load"), args...)
+		return nil
+	})
+}
+
+type restoreOptions struct {
+	replace, absolute bool
+	idle, frequency   int64 // -1: not given
+}
+
+// use returns the last argument of ~load.
+func (o *restoreOptions) use(t *saga.Tx) int64 {
+	if t.Env().Config.Load().LFU {
+		return o.frequency
+	}
+	return o.idle
+}
+
+func parseRestore(args [][]byte) (o restoreOptions, refusal reply.Error) {
+	o.idle, o.frequency = -1, -1
+	for i := 4; i < len(args); i++ {
+		is := func(word string) bool { return engine.IsWord(args[i], word) }
+		more, ok := i+1 < len(args), true
+		switch {
+		case is("REPLACE"):
+			o.replace = true
+		case is("ABSTTL"):
+			o.absolute = true
+		case is("IDLETIME") && more && o.frequency < 0:
+			i++
+			if o.idle, ok = num.ParseInt(args[i]); ok && o.idle < 0 {
+				return o, errIdleTime
+			}
+		case is("FREQ") && more && o.idle < 0:
+			i++
+			if o.frequency, ok = num.ParseInt(args[i]); ok && (o.frequency < 0 || o.frequency > 255) {
+				return o, errFreq
+			}
+		default:
+			return o, reply.ErrSyntax
+		}
+		if !ok {
+			return o, reply.ErrNotInteger
+		}
+	}
+	return o, ""
+}

@@ -1,0 +1,405 @@
+package programs
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/generic"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var genericCommands = []saga.Command{
+	{Row: &copyRow, Run: copyKey, Computes: true, Declares: func(args [][]byte) bool { return len(args) < copyToDB }},
+	{Row: &delRow, Plan: sumOver("~del")},
+	{Row: &existsRow, Plan: sumOver("~exists")},
+	{Row: &moveRow, Run: move, Computes: true},
+	{Row: &renameRow, Run: func(t *saga.Tx) { renameKey(t, false) }},
+	{Row: &renamenxRow, Run: func(t *saga.Tx) { renameKey(t, true) }},
+	{Row: &touchRow, Plan: sumOver("~touch")},
+	{Row: &unlinkRow, Plan: sumOver("~del")},
+	{Row: &generic.ObjectHelpRow, Run: objectHelp},
+	{Row: &generic.MemoryHelpRow, Run: memoryHelp},
+}
+
+var delRow = command.Row{
+	Name:       "del",
+	Number:     75,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "Removes keys",
+	Complexity: "O(N), N the keys; for a key that holds a collection, its number of elements counts",
+	Arity:      -2,
+	Flags:      command.Write,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RM | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+var unlinkRow = command.Row{
+	Name:       "unlink",
+	Number:     230,
+	Group:      command.GroupGeneric,
+	Since:      "4.0.0",
+	Summary:    "Removes keys, and frees their memory later",
+	Complexity: "O(1) a key, and O(N) elsewhere to free its N allocations",
+	Arity:      -2,
+	Flags:      command.Write | command.Fast,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RM | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+var existsRow = command.Row{
+	Name:       "exists",
+	Number:     83,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "How many of the named keys are there",
+	Complexity: "O(N), N the keys",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.Fast,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+	History: []command.Change{
+		{Since: "3.0.3", What: "Takes several keys."},
+	},
+}
+
+var touchRow = command.Row{
+	Name:       "touch",
+	Number:     219,
+	Group:      command.GroupGeneric,
+	Since:      "3.2.1",
+	Summary:    "Marks keys as used now, and counts those that are there",
+	Complexity: "O(N), N the keys",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.Fast,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+// sumOver adds up what a step replies at each key.
+func sumOver(step string) *saga.Plan {
+	return &saga.Plan{
+		One: step,
+		Steps: func(t *saga.Tx) []saga.Step {
+			cmd := t.Find(step)
+			steps := t.Steps(len(t.Args) - 1)
+			for i := range steps {
+				s := &steps[i]
+				s.Cmd, s.Args, s.Key = cmd, t.Args[i:i+2], 1
+			}
+			return steps
+		},
+		Reply: func(t *saga.Tx, steps []saga.Step) { t.Out.Int(saga.SumReplies(steps)) },
+	}
+}
+
+var renameRow = command.Row{
+	Name:       "rename",
+	Number:     170,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "Gives a key another name, over what stood there",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Write,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+		{Name: "newkey", Type: command.ArgKey, KeySpec: 1},
+	},
+}
+
+var renamenxRow = command.Row{
+	Name:       "renamenx",
+	Number:     171,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "Gives a key another name if that one is free",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Write | command.Fast,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.OW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+		{Name: "newkey", Type: command.ArgKey, KeySpec: 1},
+	},
+	History: []command.Change{
+		{Since: "3.2.0", What: "Both names may be the same."},
+	},
+}
+
+func renameKey(t *saga.Tx, onlyNew bool) {
+	from, to := t.Args[1], t.Args[2]
+	renamed := func(done bool) {
+		switch {
+		case !onlyNew:
+			t.Out.OK()
+		case done:
+			t.Out.Int(1)
+		default:
+			t.Out.Int(0)
+		}
+	}
+	if bytes.Equal(from, to) {
+		if !present(t, from) {
+			t.Out.Error(reply.ErrNoSuchKey)
+			return
+		}
+		renamed(false)
+		return
+	}
+	if t.Env().ShardOf(from) == t.Env().ShardOf(to) {
+		args := t.Args
+		if onlyNew {
+			args = append(args[:3:3], []byte("NX"))
+		}
+		steps := t.Steps(2)
+		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.Unasked, to}, Key: 1}
+		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
+		if !t.Nested { // else a script may not have declared the new name, which comes into the saga by a step on it
+			steps = steps[1:]
+		}
+		t.Do(steps)
+		v, _ := reply.Parse(steps[len(steps)-1].Reply)
+		if v.IsError() {
+			t.Out.Error(reply.Error(v.Bulk))
+			return
+		}
+		renamed(v.Int == 1)
+		return
+	}
+	value, there := readCopy(t, from, t.DB, to, onlyNew)
+	if !value.there {
+		t.Out.Error(reply.ErrNoSuchKey)
+		return
+	}
+	if there {
+		renamed(false)
+		return
+	}
+	if value.image == nil {
+		putSlices(t, from, t.DB, to, "rename_to")
+		brief(t, "~drop", nil, from, []byte("rename_from"))
+		renamed(true)
+		return
+	}
+	t.Finish([]saga.Step{
+		{Cmd: t.Find("~drop"), Args: [][]byte{nil, from, []byte("rename_from")}, Key: 1},
+		{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("rename_to")}, Key: 1},
+	})
+	renamed(true)
+}
+
+// present tells whether a key is there, without counting that as an access.
+func present(t *saga.Tx, key []byte) bool {
+	v, _ := reply.Parse(t.Ask(t.Find("~exists"), engine.Unasked, key))
+	return v.Int == 1
+}
+
+// readCopy returns the value at from. With look it also tells whether the key to is there, in the database db, and then the
+// value may be missing.
+func readCopy(t *saga.Tx, from []byte, db int, to []byte, look bool) (value copied, there bool) {
+	if db != t.DB || look && !t.Way().Travels() { // an image costs its value's size, unless it saves a round
+		if !present(t, from) {
+			return copied{}, false
+		}
+		if presentIn(t, db, to) && look {
+			return copied{there: true}, true
+		}
+		look = false
+	}
+	steps := t.Steps(2)
+	steps[0] = imageOf(t, from)
+	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.Unasked, to}, Key: 1}); !look {
+		steps = steps[:1]
+	}
+	t.Do(steps)
+	if look {
+		if is, _ := reply.Parse(steps[1].Reply); is.Int == 1 {
+			return copied{there: steps[0].Reply[1] != '-'}, true
+		}
+	}
+	return copyOf(t, steps[0].Reply), false
+}
+
+// presentIn is present for another database; it brings the key there into the
+// saga.
+func presentIn(t *saga.Tx, db int, key []byte) bool {
+	home := t.DB
+	t.DB = db
+	defer func() { t.DB = home }()
+	return present(t, key)
+}
+
+var moveRow = command.Row{
+	Name:       "move",
+	Number:     139,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "Moves a key to another database",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Write | command.Fast,
+	ACL:        command.CatKeyspace,
+	Keys:       command.Key1(command.RW | command.Access | command.Update),
+	Route:      command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+		{Name: "db", Type: command.ArgInteger},
+	},
+}
+
+func move(t *saga.Tx) {
+	db, ok := databaseArg(t, t.Args[2])
+	if !ok {
+		return
+	}
+	if db == t.DB {
+		t.Out.Error(reply.ErrSameObject)
+		return
+	}
+	if presentIn(t, db, t.Args[1]) {
+		t.Out.Int(0)
+		return
+	}
+	args := [][]byte{nil, t.Args[1], num.AppendInt(nil, int64(db))}
+	t.Into([]saga.Step{{Cmd: t.Find("~move"), Args: args, Key: 1}})
+}
+
+const errIntRange reply.Error = "ERR value is out of range, value must between -2147483648 and 2147483647"
+
+// databaseArg reads the number of a database, or writes the error.
+func databaseArg(t *saga.Tx, arg []byte) (db int, ok bool) {
+	n, ok := num.ParseInt(arg)
+	switch {
+	case !ok:
+		t.Out.Error(reply.ErrNotInteger)
+	case n < math.MinInt32 || n > math.MaxInt32:
+		t.Out.Error(errIntRange)
+	case n < 0 || n >= keyspace.Databases:
+		t.Out.Error(reply.ErrDBIndex)
+	default:
+		return int(n), true
+	}
+	return 0, false
+}
+
+var copyRow = command.Row{
+	Name:       "copy",
+	Number:     70,
+	Group:      command.GroupGeneric,
+	Since:      "6.2.0",
+	Summary:    "Writes a copy of a value under another key",
+	Complexity: "O(N) at worst for a collection, N its elements; O(1) for a string",
+	Arity:      -3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatKeyspace,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "source", Type: command.ArgKey},
+		{Name: "destination", Type: command.ArgKey, KeySpec: 1},
+		{Name: "destination-db", Type: command.ArgInteger, Token: "DB", Optional: true},
+		{Name: "replace", Type: command.ArgPureToken, Token: "REPLACE", Optional: true},
+	},
+}
+
+func copyKey(t *saga.Tx) {
+	db, replace, ok := parseCopy(t)
+	if !ok {
+		return
+	}
+	from, to := t.Args[1], t.Args[2]
+	if db == t.DB && bytes.Equal(from, to) {
+		t.Out.Error(reply.ErrSameObject)
+		return
+	}
+	value, there := readCopy(t, from, db, to, !replace)
+	if !value.there || there {
+		t.Out.Int(0)
+		return
+	}
+	if value.image == nil {
+		putSlices(t, from, db, to, "copy_to")
+		t.Out.Int(1)
+		return
+	}
+	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("copy_to")}, Key: 1}}
+	if home := t.DB; db != home {
+		t.DB = db
+		t.Do(put)
+		t.DB = home
+	} else {
+		t.Finish(put)
+	}
+	t.Out.Int(1)
+}
+
+// copyToDB is the least number of words of a COPY to another database.
+const copyToDB = 5
+
+// parseCopy reads [DB <n>] [REPLACE].
+func parseCopy(t *saga.Tx) (db int, replace, ok bool) {
+	db = t.DB
+	for i := 3; i < len(t.Args); i++ {
+		switch {
+		case engine.IsWord(t.Args[i], "REPLACE"):
+			replace = true
+		case engine.IsWord(t.Args[i], "DB") && i+1 < len(t.Args):
+			i++
+			if db, ok = databaseArg(t, t.Args[i]); !ok {
+				return 0, false, false
+			}
+		default:
+			t.Out.Error(reply.ErrSyntax)
+			return 0, false, false
+		}
+	}
+	return db, replace, true
+}

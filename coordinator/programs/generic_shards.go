@@ -1,0 +1,491 @@
+package programs
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// The programs over all shards.
+var broadcastCommands = []saga.Command{
+	{Row: &dbsizeRow, Run: dbsize, Glance: glanceSize},
+	{Row: &flushallRow, Run: flush("~flushall")},
+	{Row: &flushdbRow, Run: flush("~flushdb")},
+	{Row: &keysRow, Run: keys},
+	{Row: &randomkeyRow, Run: randomkey},
+	{Row: &scanRow, Run: scan, Begins: firstScanned},
+	{Row: &swapdbRow, Run: swapdb},
+}
+
+// doAll runs one step on every shard that the command is about.
+func doAll(t *saga.Tx, name string, args ...[]byte) []saga.Step {
+	cmd := t.Find(name)
+	args = append([][]byte{nil}, args...)
+	steps := t.Steps(t.Shards())[:0]
+	for i := range t.Shards() {
+		if t.Concerns(i) {
+			steps = append(steps, saga.Step{Cmd: cmd, Args: args, Shard: i})
+		}
+	}
+	t.Do(steps)
+	return steps
+}
+
+var dbsizeRow = command.Row{
+	Name:       "dbsize",
+	Number:     71,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "How many keys the database holds",
+	Complexity: "O(1)",
+	Arity:      1,
+	Flags:      command.ReadOnly | command.Fast,
+	ACL:        command.CatKeyspace,
+	Tips:       []string{"request_policy:all_shards", "response_policy:agg_sum"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+	Merge:      command.MergeSum,
+}
+
+// glanceSize is DBSIZE on a node that has all shards, while no key comes or goes.
+func glanceSize(e *saga.Env, call *saga.Call) bool {
+	n, ok := e.Tally.Keys(call.DB, len(e.Shards))
+	if ok {
+		call.Out.Int(n)
+	}
+	return ok
+}
+
+func dbsize(t *saga.Tx) {
+	total := int64(0)
+	if shards := t.Held(); shards != nil {
+		total = int64(keysIn(shards, t.DB))
+	} else {
+		_, total, _ = census(t)
+	}
+	t.Out.Int(total)
+}
+
+// keysIn returns how many keys of the database these shards have.
+func keysIn(shards []*shard.Handle, db int) (n int) {
+	for _, h := range shards {
+		n += h.Engine.KS.Len(db)
+	}
+	return n
+}
+
+// census returns how many keys of the database each shard has, by its number, the sum,
+// and a random number from 0 to 2^63-1.
+func census(t *saga.Tx) (keys []int64, total, random int64) {
+	steps := doAll(t, "~census")
+	keys = make([]int64, t.Shards())
+	for i := range steps {
+		_, rest := reply.Parse(steps[i].Reply)
+		n, rest := reply.Parse(rest)
+		chance, _ := reply.Parse(rest)
+		keys[steps[i].Shard] = n.Int
+		total += n.Int
+		random ^= chance.Int
+	}
+	return keys, total, random
+}
+
+var flushdbRow = command.Row{
+	Name:       "flushdb",
+	Number:     88,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Empties the database",
+	Complexity: "O(N), N the keys of the database",
+	Arity:      -1,
+	Flags:      command.Write,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+	Merge:      command.MergeOK,
+	Args: []command.Arg{
+		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC", Since: "4.0.0"},
+			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC", Since: "6.2.0"},
+		}},
+	},
+	History: []command.Change{
+		{Since: "4.0.0", What: "Takes `ASYNC`."},
+		{Since: "6.2.0", What: "Takes `SYNC`."},
+	},
+}
+
+var flushallRow = command.Row{
+	Name:       "flushall",
+	Number:     87,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Empties all databases",
+	Complexity: "O(N), N the keys of all databases",
+	Arity:      -1,
+	Flags:      command.Write,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+	Merge:      command.MergeOK,
+	Args: []command.Arg{
+		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC", Since: "4.0.0"},
+			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC", Since: "6.2.0"},
+		}},
+	},
+	History: []command.Change{
+		{Since: "4.0.0", What: "Takes `ASYNC`."},
+		{Since: "6.2.0", What: "Takes `SYNC`."},
+	},
+}
+
+// flush is the program of FLUSHDB and FLUSHALL. Memory is always freed piece by
+// piece afterwards, so ASYNC and SYNC are one.
+func flush(step string) saga.Program {
+	return func(t *saga.Tx) {
+		if len(t.Args) > 2 || len(t.Args) == 2 && !engine.IsWord(t.Args[1], "ASYNC") && !engine.IsWord(t.Args[1], "SYNC") {
+			t.Out.Error(reply.ErrSyntax)
+			return
+		}
+		doAll(t, step)
+		emptied(t)
+		t.Out.OK()
+	}
+}
+
+var swapdbRow = command.Row{
+	Name:       "swapdb",
+	Number:     217,
+	Group:      command.GroupServer,
+	Since:      "4.0.0",
+	Summary:    "Exchanges two databases",
+	Complexity: "O(N), N the clients that watch or wait for keys of the two",
+	Arity:      3,
+	Flags:      command.Write | command.Fast,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Route:      command.RouteBroadcast,
+	Merge:      command.MergeOK,
+	Args: []command.Arg{
+		{Name: "index1", Type: command.ArgInteger},
+		{Name: "index2", Type: command.ArgInteger},
+	},
+}
+
+const (
+	errFirstDB  reply.Error = "ERR invalid first DB index"
+	errSecondDB reply.Error = "ERR invalid second DB index"
+)
+
+func swapdb(t *saga.Tx) {
+	a, ok := num.ParseInt(t.Args[1])
+	if !ok || a != int64(int32(a)) {
+		t.Out.Error(errFirstDB)
+		return
+	}
+	b, ok := num.ParseInt(t.Args[2])
+	if !ok || b != int64(int32(b)) {
+		t.Out.Error(errSecondDB)
+		return
+	}
+	if a < 0 || a >= keyspace.Databases || b < 0 || b >= keyspace.Databases {
+		t.Out.Error(reply.ErrDBIndex)
+		return
+	}
+	doAll(t, "~swapdb", t.Args[1], t.Args[2])
+	emptied(t)
+	t.Out.OK()
+}
+
+var keysRow = command.Row{
+	Name:       "keys",
+	Number:     120,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "All keys that match a glob pattern",
+	Complexity: "O(N), N the keys of the database, for names and patterns of bounded length",
+	Arity:      2,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Tips:       []string{"request_policy:all_shards", "nondeterministic_output_order"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+	Merge:      command.MergeConcat,
+	Args: []command.Arg{
+		{Name: "pattern", Type: command.ArgPattern},
+	},
+}
+
+// maxExpected is how many times as much as there is a reply may be given room for.
+const maxExpected = 4
+
+func keys(t *saga.Tx) {
+	if shards := t.Held(); shards != nil {
+		from, n, met := len(t.Out.Buf), 0, 0
+		left := keysIn(shards, t.DB)
+		for _, h := range shards {
+			t.Out.Buf = slices.Grow(t.Out.Buf, expected(len(t.Out.Buf)-from, met, left))
+			size := h.Engine.KS.Len(t.DB)
+			met, left = met+size, left-size
+			h.Engine.KS.Advance(t.Now)
+			n += h.Engine.WriteKeys(t.Out, t.DB, t.Args[1])
+		}
+		t.Out.ArrayAt(from, n)
+		return
+	}
+	steps := doAll(t, "~keys", t.Args[1])
+	total := 0
+	for i := range steps {
+		v, rest := reply.Parse(steps[i].Reply)
+		total += v.Len
+		steps[i].Reply = rest
+	}
+	t.Out.Array(total)
+	for i := range steps {
+		t.Out.Raw(steps[i].Reply)
+	}
+}
+
+// expected returns how many bytes the names of the keys that are left will likely take, after
+// those of some took so many: what grows to its size at once is not copied time and again.
+func expected(written, met, left int) int {
+	return min(written/max(met, 1)*left, maxExpected*written)
+}
+
+var randomkeyRow = command.Row{
+	Name:       "randomkey",
+	Number:     167,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "Any key of the database",
+	Complexity: "O(1)",
+	Arity:      1,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatKeyspace,
+	Tips:       []string{"request_policy:all_shards", "nondeterministic_output"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+}
+
+// randomkey draws a shard by its share of the keys, then one of its keys. A
+// shard may find that its keys have all expired; then the rest is drawn from.
+func randomkey(t *saga.Tx) {
+	for {
+		shard, ok := drawShard(t)
+		if !ok {
+			t.Out.Null()
+			return
+		}
+		steps := t.Steps(1)
+		steps[0] = saga.Step{Cmd: t.Find("~randomkey"), Args: [][]byte{nil}, Shard: shard}
+		t.Do(steps)
+		if v, _ := reply.Parse(steps[0].Reply); !v.Null() {
+			t.Out.Bulk(v.Bulk)
+			return
+		}
+	}
+}
+
+// drawShard returns a shard that has keys, each by its share of them; false if none has.
+func drawShard(t *saga.Tx) (shard int, ok bool) {
+	shards := t.Held()
+	if len(shards) == 0 {
+		keys, total, random := census(t)
+		if total == 0 {
+			return 0, false
+		}
+		return at(random%total, func(i int) int64 { return keys[i] }), true
+	}
+	total := int64(keysIn(shards, t.DB))
+	if total == 0 {
+		return 0, false
+	}
+	random := int64(shards[0].Engine.Random() >> 1)
+	keysOf := func(i int) int64 { return int64(shards[i].Engine.KS.Len(t.DB)) }
+	return shards[at(random%total, keysOf)].Index, true
+}
+
+// at returns which of several shards has the key of this number, if all are counted
+// through.
+func at(number int64, keysOf func(i int) int64) (i int) {
+	for number >= keysOf(i) {
+		number -= keysOf(i)
+		i++
+	}
+	return i
+}
+
+var scanRow = command.Row{
+	Name:       "scan",
+	Number:     178,
+	Group:      command.GroupGeneric,
+	Since:      "2.8.0",
+	Summary:    "Walks over the keys in small steps",
+	Complexity: "O(1) a call, O(N) for the whole walk, N the keys",
+	Arity:      -2,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatKeyspace,
+	Tips:       []string{"nondeterministic_output", "request_policy:special"},
+	Route:      command.RouteBroadcast,
+	OfNode:     true,
+	Args: []command.Arg{
+		{Name: "cursor", Type: command.ArgInteger},
+		{Name: "pattern", Type: command.ArgPattern, Token: "MATCH", Optional: true},
+		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
+		{Name: "type", Type: command.ArgString, Token: "TYPE", Since: "6.0.0", Optional: true},
+	},
+	History: []command.Change{
+		{Since: "6.0.0", What: "Takes `TYPE`."},
+	},
+}
+
+// scanOptions are what follows SCAN's cursor. An empty type is any.
+type scanOptions struct {
+	count         int64
+	pattern, kind []byte
+}
+
+// scanDefault is how many keys SCAN looks at when not told.
+const scanDefault = 10
+
+// scan walks the slots in their order, whichever shard has them. A cursor is a
+// position of Keyspace.Scan, slot first, so it holds wherever slots move; 0 is
+// both the beginning and, in an answer, the end.
+func scan(t *saga.Tx) {
+	cursor, ok := parseCursor(t.Args[1])
+	if !ok {
+		t.Out.Error(reply.ErrInvalidCursor)
+		return
+	}
+	o, ok := parseScan(t)
+	if !ok {
+		return
+	}
+	cursor, pages, found := scanFrom(t, cursor, &o)
+	if cursor >= keyspace.ScanEnd {
+		cursor = 0
+	}
+	t.Out.Array(2)
+	t.Out.BulkInt(int64(cursor))
+	t.Out.Array(found)
+	for _, page := range pages {
+		t.Out.Raw(page)
+	}
+}
+
+// firstScanned returns the slot at which a SCAN goes on.
+func firstScanned(args [][]byte) (in uint16, ok bool) {
+	cursor, ok := parseCursor(args[1])
+	return uint16(cursor >> data.ScanBits), ok && cursor < keyspace.ScanEnd
+}
+
+// mostScanned is how many keys a SCAN may ask for in a group.
+const mostScanned = 1 << 14
+
+// scanFrom returns encoded names from a cursor on, how many these are, and where to go on. If a
+// shard has fewer than are wanted, and steps travel, it asks twice as many of the next at once:
+// a few keys in many shards take few round trips.
+func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
+	step, more := t.Find("~scan"), 1
+	if t.Way().ByMessages() {
+		more = 2
+	}
+	if o.count > mostScanned {
+		t.Way().LeaveGroup()
+	}
+	for left, many := o.count, 1; left > 0 && cursor < keyspace.ScanEnd; many *= more {
+		var steps []saga.Step
+		for from := cursor; len(steps) < many && from < keyspace.ScanEnd; {
+			shard := t.Env().Slots.Shard(uint16(from >> data.ScanBits))
+			if t.Concerns(shard) {
+				steps = append(steps, saga.Step{
+					Cmd: step, Shard: shard,
+					Args: [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, left), o.pattern, o.kind},
+				})
+			}
+			first, count := directory.Range(shard, t.Shards())
+			from = uint64(first+count) << data.ScanBits
+			if len(steps) == 0 {
+				cursor = from
+			}
+		}
+		if len(steps) > 0 {
+			t.Do(steps)
+		}
+		for i := range steps {
+			_, rest := reply.Parse(steps[i].Reply)
+			end, rest := reply.Parse(rest)
+			met, rest := reply.Parse(rest)
+			names, rest := reply.Parse(rest)
+			cursor, left, found = uint64(end.Int), left-met.Int, found+names.Len
+			if pages = append(pages, rest); left <= 0 {
+				break // what others have is for the next call
+			}
+		}
+	}
+	return cursor, pages, found
+}
+
+func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
+	o = scanOptions{count: scanDefault, pattern: []byte("*")}
+	for i := 2; i < len(t.Args); i += 2 {
+		last := i+1 == len(t.Args)
+		switch {
+		case engine.IsWord(t.Args[i], "COUNT") && !last:
+			if o.count, ok = num.ParseInt(t.Args[i+1]); !ok {
+				t.Out.Error(reply.ErrNotInteger)
+				return o, false
+			}
+			if o.count < 1 {
+				t.Out.Error(reply.ErrSyntax)
+				return o, false
+			}
+		case engine.IsWord(t.Args[i], "MATCH") && !last:
+			o.pattern = t.Args[i+1]
+		case engine.IsWord(t.Args[i], "TYPE") && !last:
+			o.kind = t.Args[i+1]
+		default:
+			t.Out.Error(reply.ErrSyntax)
+			return o, false
+		}
+	}
+	return o, true
+}
+
+// parseCursor reads a cursor as C's strtoul does, which takes a sign.
+func parseCursor(arg []byte) (cursor uint64, ok bool) {
+	digits := bytes.TrimPrefix(arg, []byte{'+'})
+	negative := len(digits) == len(arg) && len(arg) > 0 && arg[0] == '-'
+	if negative {
+		digits = arg[1:]
+	}
+	if len(arg) > 0 && len(digits) == 0 {
+		return 0, false
+	}
+	for _, d := range digits {
+		if d < '0' || d > '9' || cursor > (math.MaxUint64-uint64(d-'0'))/10 {
+			return 0, false
+		}
+		cursor = cursor*10 + uint64(d-'0')
+	}
+	if negative {
+		cursor = -cursor
+	}
+	return cursor, true
+}
+
+// Cursors of SCAN must stay below 2^53: some clients keep them as doubles.
+const _ = uint64(1<<53) - uint64(slot.Count)<<data.ScanBits

@@ -1,0 +1,159 @@
+package programs
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/geo"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/zset"
+)
+
+var geoCommands = []saga.Command{
+	{Row: &georadiusRow, Run: func(t *saga.Tx) { georadius(t, "~georadius", 6) }},
+	{Row: &georadiusbymemberRow, Run: func(t *saga.Tx) { georadius(t, "~georadiusbymember", 5) }},
+	{Row: &geosearchstoreRow, Run: geosearchstore},
+}
+
+var georadiusRow = command.Row{
+	Name:       "georadius",
+	Number:     371,
+	Group:      command.GroupGeo,
+	Since:      "3.2.0",
+	Summary:    "The members in a circle around a place, which may be stored",
+	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Arity:      -6,
+	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:        command.CatGeo,
+	Keys:       geoStoreKeys(6),
+	Route:      command.RouteSaga,
+	Args:       append(geo.RadiusArgs(false, "6.2.0"), geoStoreArgs...),
+	Deprecated: "6.2.0",
+	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
+	History: []command.Change{
+		{Since: "6.2.0", What: "Takes `ANY` with `COUNT`."},
+		{Since: "7.0.0", What: "Takes units in upper case."},
+	},
+}
+
+var georadiusbymemberRow = command.Row{
+	Name:       "georadiusbymember",
+	Number:     373,
+	Group:      command.GroupGeo,
+	Since:      "3.2.0",
+	Summary:    "The members in a circle around one of them, which may be stored",
+	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Arity:      -5,
+	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:        command.CatGeo,
+	Keys:       geoStoreKeys(5),
+	Route:      command.RouteSaga,
+	Args:       append(geo.RadiusArgs(true, ""), geoStoreArgs...),
+	Deprecated: "6.2.0",
+	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
+	History: []command.Change{
+		{Since: "7.0.0", What: "Takes units in upper case."},
+	},
+}
+
+var geoStoreArgs = []command.Arg{
+	{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "STORE", Optional: true},
+	{Name: "key", Type: command.ArgKey, KeySpec: 2, Token: "STOREDIST", Optional: true},
+}
+
+// geoStoreKeys are the keys of GEORADIUS and GEORADIUSBYMEMBER, whose options begin at a word.
+func geoStoreKeys(options int) []command.KeySpec {
+	stored := func(word string) command.KeySpec {
+		return command.KeySpec{
+			Access: command.OW | command.Update, Begin: command.Begin{Keyword: word, StartFrom: options}, Find: command.Find{Step: 1},
+		}
+	}
+	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
+}
+
+// georadius searches at the source's shard, which checks the arguments; options is the word at which they begin.
+func georadius(t *saga.Tx, step string, options int) {
+	into := []byte(nil)
+	for i := options; i+1 < len(t.Args); i++ {
+		switch word := t.Args[i]; {
+		case engine.IsWord(word, "STORE"), engine.IsWord(word, "STOREDIST"):
+			i++
+			into = t.Args[i] // the last one counts
+		case engine.IsWord(word, "COUNT"):
+			i++
+		}
+	}
+	if into == nil {
+		t.Into([]saga.Step{{Cmd: t.Find(step), Args: t.Args, Key: 1}})
+		return
+	}
+	storePlaces(t, into, "georadiusstore", step, t.Args)
+}
+
+var geosearchstoreRow = command.Row{
+	Name:       "geosearchstore",
+	Number:     376,
+	Group:      command.GroupGeo,
+	Since:      "6.2.0",
+	Summary:    "GEOSEARCH, stored in a key",
+	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Arity:      -8,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatGeo,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: slices.Concat([]command.Arg{
+		{Name: "destination", Type: command.ArgKey},
+		{Name: "source", Type: command.ArgKey, KeySpec: 1},
+	}, geo.ShapeArgs, geo.StoreOrderArgs, []command.Arg{
+		{Name: "storedist", Type: command.ArgPureToken, Token: "STOREDIST", Optional: true},
+	}),
+	History: []command.Change{
+		{Since: "7.0.0", What: "Takes units in upper case."},
+	},
+}
+
+func geosearchstore(t *saga.Tx) {
+	args := append([][]byte{t.Args[0]}, t.Args[2:]...)
+	storePlaces(t, t.Args[1], t.Cmd.Name, "~geosearchstore", args)
+}
+
+// storePlaces stores what a search finds, or passes its error on.
+func storePlaces(t *saga.Tx, key []byte, event, step string, args [][]byte) {
+	search := searchAtOnce
+	if t.Way().Travels() {
+		search = searchSlices
+	}
+	elements, ok := search(t, step, args)
+	if !ok {
+		return
+	}
+	slices.SortFunc(elements, func(a, b zsetElement) int {
+		return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
+	})
+	storeZset(t, key, event, elements)
+}
+
+// searchAtOnce returns what a search finds that is to be stored, or writes the error.
+func searchAtOnce(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
+	v, rest := reply.Parse(t.Ask(t.Find(step), args...))
+	if v.IsError() {
+		t.Out.Error(reply.Error(v.Bulk))
+		return nil, false
+	}
+	elements = make([]zsetElement, v.Len/2)
+	for i := range elements {
+		var member, score reply.Value
+		member, rest = reply.Parse(rest)
+		score, rest = reply.Parse(rest)
+		elements[i] = zsetElement{member: member.Bulk, score: zset.ScoreOf(score.Bulk)}
+	}
+	return elements, true
+}

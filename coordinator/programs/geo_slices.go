@@ -1,0 +1,69 @@
+package programs
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/geo"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/zset"
+)
+
+// searchSlices returns what a search finds that is to be stored, or writes the error. A large search goes in slices, see Slices.
+// The step and its arguments are those that do all of it at once.
+func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
+	var found []zsetElement
+	var distances []float64
+	words := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.Slice)), nil, []byte(step)}, args[2:]...)
+	for {
+		step := []saga.Step{{Cmd: t.Find(geo.Slice), Args: words, Key: 1}}
+		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // so that no large buffer has to grow
+		answer := step[0].Reply
+		if answer[0] == '-' {
+			v, _ := reply.Parse(answer)
+			t.Out.Error(reply.Error(v.Bulk))
+			return nil, false
+		}
+		s := geo.ReadSliced(answer)
+		for rest := s.Found; len(rest) > 0; {
+			var v [3]reply.Value
+			for i := range v {
+				v[i], rest = reply.Parse(rest)
+			}
+			found = append(found, zsetElement{v[0].Bulk, zset.ScoreOf(v[1].Bulk)})
+			distances = append(distances, zset.ScoreOf(v[2].Bulk))
+		}
+		if s.Any && int64(len(found)) >= s.Count {
+			return found[:s.Count], true
+		}
+		if s.Next != nil {
+			t.Way().Long(t.Env().Slices.Most + 1)
+			words[3] = s.Next
+			continue
+		}
+		if s.Any || s.Count == 0 || s.Count >= int64(len(found)) {
+			return found, true
+		}
+		return closest(found, distances, int(s.Count), s.Farthest), true
+	}
+}
+
+// closest returns the n elements with the least distances, or the greatest.
+func closest(found []zsetElement, distances []float64, n int, farthest bool) (elements []zsetElement) {
+	order := make([]int, len(found))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int {
+		if farthest {
+			a, b = b, a
+		}
+		return cmp.Compare(distances[a], distances[b])
+	})
+	for _, at := range order[:n] {
+		elements = append(elements, found[at])
+	}
+	return elements
+}

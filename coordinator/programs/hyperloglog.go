@@ -1,0 +1,134 @@
+package programs
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/hll"
+	"github.com/troupedb/troupe/shard/hyperloglog"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var hyperloglogCommands = []saga.Command{
+	{
+		Row:    &pfcountRow,
+		Plan:   &saga.Plan{Fits: func(c *saga.Call) bool { return len(c.Args) == 2 }, Steps: pfcountOne, Into: true},
+		Run:    pfcount,
+		Shares: func(args [][]byte) bool { return len(args) > 2 },
+	},
+	{Row: &pfmergeRow, Run: pfmerge},
+	{Row: &pfselftestRow, Run: pfselftest},
+}
+
+var pfcountRow = command.Row{
+	Name:       "pfcount",
+	Number:     361,
+	Group:      command.GroupHyperLogLog,
+	Since:      "2.8.9",
+	Summary:    "About how many different elements HyperLogLogs have counted together",
+	Complexity: "O(1) for one key, whose count is kept; O(N) for N keys, with a high constant",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.MayReplicate,
+	ACL:        command.CatHyperLogLog,
+	Keys: []command.KeySpec{{
+		Access: command.RW | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1},
+		Notes: "RW because it may change the internal representation of the key, and propagate to replicas",
+	}},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+// pfcountOne counts one key at its shard, which keeps the count.
+func pfcountOne(t *saga.Tx) []saga.Step {
+	steps := t.Steps(1)
+	steps[0] = saga.Step{Cmd: t.Find("~pfcount"), Args: t.Args, Key: 1}
+	return steps
+}
+
+func pfcount(t *saga.Tx) {
+	if len(t.Args) == 2 {
+		t.Into(pfcountOne(t))
+		return
+	}
+	if union, ok := unite(t, t.Args[1:]); ok {
+		t.Out.Int(union.Count())
+	}
+}
+
+var pfmergeRow = command.Row{
+	Name:       "pfmerge",
+	Number:     363,
+	Group:      command.GroupHyperLogLog,
+	Since:      "2.8.9",
+	Summary:    "Adds what HyperLogLogs have counted to one of them",
+	Complexity: "O(N), N the keys, with a high constant",
+	Arity:      -2,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatHyperLogLog,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Insert, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "destkey", Type: command.ArgKey},
+		{Name: "sourcekey", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+	},
+}
+
+func pfmerge(t *saga.Tx) {
+	if union, ok := unite(t, t.Args[1:]); ok {
+		t.Finish([]saga.Step{{Cmd: t.Find("~pfmerge"), Args: [][]byte{nil, t.Args[1], union.Sketch()}, Key: 1}})
+		t.Out.OK()
+	}
+}
+
+// unite returns the registers of the union of the keys' sketches, or writes the error of the first key that has none.
+func unite(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
+	text := t.Find("~text")
+	steps := t.Steps(len(keys))
+	for i := range steps {
+		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
+	}
+	t.Do(steps)
+	union := new(hll.Registers)
+	for i := range steps {
+		v, _ := reply.Parse(steps[i].Reply)
+		switch {
+		case v.IsError():
+			t.Out.Error(reply.Error(v.Bulk))
+			return nil, false
+		case v.Null():
+		case !hll.Valid(v.Bulk):
+			t.Out.Error(hyperloglog.ErrNoSketch)
+			return nil, false
+		case union.Add(v.Bulk) != nil:
+			t.Out.Error(hyperloglog.ErrCorrupted)
+			return nil, false
+		}
+	}
+	return union, true
+}
+
+var pfselftestRow = command.Row{
+	Name:       "pfselftest",
+	Number:     366,
+	Group:      command.GroupHyperLogLog,
+	Since:      "2.8.9",
+	Summary:    "Checks that HyperLogLogs count well",
+	Complexity: "O(1), some milliseconds",
+	Arity:      1,
+	Flags:      command.Admin,
+	ACL:        command.CatHyperLogLog,
+	Route:      command.RouteSaga,
+	SysCmd:     true,
+}
+
+func pfselftest(t *saga.Tx) {
+	if err := hll.SelfTest(uint64(t.Now)); err != nil {
+		t.Out.Error(reply.Error("TESTFAILED " + err.Error()))
+		return
+	}
+	t.Out.OK()
+}

@@ -1,0 +1,67 @@
+package programs
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// tripwire makes a shard panic when a key of it expires.
+type tripwire struct{}
+
+func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
+
+// TestInlineIsUndoneByAPanic: whatever a call has done before its handler panics, on
+// whichever shard, is undone.
+func TestInlineIsUndoneByAPanic(t *testing.T) {
+	n := newLocalNode(t, 8)
+	panics := func(what string, run func() string) {
+		t.Helper()
+		defer func() {
+			if p := recover(); p != "stumbled" {
+				t.Errorf("%s ended with %v", what, p)
+			}
+		}()
+		n.expect("SET bad x PX 10", "+OK")
+		n.now += 20
+		run()
+	}
+	for _, h := range n.env.Shards {
+		h.Engine.KS.ActiveExpiryOff = true
+		h.Engine.KS.Events = tripwire{}
+	}
+	n.expect("MSET a 1 b 2 c 3", "+OK")
+	n.expect("RPUSH list x", ":1")
+	for _, line := range []string{"MSET a 9 b 9 c 9 d 9 bad 9", "DEL a b c bad", "MSETNX e 1 f 2 bad 3", "UNLINK list bad"} {
+		panics(line, func() string { return n.do(line) })
+	}
+	queue := []string{"INCR a", "RPUSH list y", "SELECT 3", "SET a other", "SELECT 0", "DEL b", "APPEND bad z"}
+	panics("EXEC "+strings.Join(queue, ", "), func() string { return n.exec(nil, queue...) })
+	panics("EXEC RENAME, INCR", func() string { return n.exec(nil, "RENAME a g", "INCR bad") })
+	n.expect("MGET a b c d e f g", "*7 $1 1 $1 2 $1 3 $-1 $-1 $-1 $-1")
+	n.expect("LRANGE list 0 -1", "*1 $1 x")
+	n.db = 3
+	n.expect("EXISTS a", ":0")
+}
+
+// TestScriptsRespectLocks: a script does not touch a key that another saga has locked, also one that it has not declared.
+func TestScriptsRespectLocks(t *testing.T) {
+	n := newLocalNode(t, 1)
+	n.do("SET from new")
+	n.env.Shards[0].Engine.Do(&engine.Task{
+		Saga: 1, Attempt: 1, Now: n.now, Kind: engine.TaskRun, First: true,
+		Work: engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "locked"}}}},
+	})
+	for _, call := range []string{"'SET','locked',1", "'RENAME','from','locked'", "'RENAME','locked','from'", "'COPY','from','locked'"} {
+		args := scriptOf("return redis.call("+call+")", "0")
+		row, _ := n.env.Table.Resolve(args)
+		if n.runner.Inline(&saga.Call{Cmd: row, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {
+			t.Errorf("%s ran", call)
+		}
+	}
+}

@@ -1,0 +1,205 @@
+package programs
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var lmoveRow = command.Row{
+	Name:       "lmove",
+	Number:     125,
+	Group:      command.GroupList,
+	Since:      "6.2.0",
+	Summary:    "Takes an element off an end of one list and puts it at an end of another",
+	Complexity: "O(1)",
+	Arity:      5,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatList,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "source", Type: command.ArgKey},
+		{Name: "destination", Type: command.ArgKey, KeySpec: 1},
+		{Name: "wherefrom", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "left", Type: command.ArgPureToken, Token: "LEFT"},
+			{Name: "right", Type: command.ArgPureToken, Token: "RIGHT"},
+		}},
+		{Name: "whereto", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "left", Type: command.ArgPureToken, Token: "LEFT"},
+			{Name: "right", Type: command.ArgPureToken, Token: "RIGHT"},
+		}},
+	},
+}
+
+var rpoplpushRow = command.Row{
+	Name:       "rpoplpush",
+	Number:     174,
+	Group:      command.GroupList,
+	Since:      "1.2.0",
+	Summary:    "Takes the tail of one list and puts it in front of another",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatList,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "source", Type: command.ArgKey},
+		{Name: "destination", Type: command.ArgKey, KeySpec: 1},
+	},
+	Deprecated: "6.2.0",
+	ReplacedBy: "`LMOVE` from `RIGHT` to `LEFT`",
+}
+
+func lmove(t *saga.Tx) {
+	if m, ok := readMove(t); ok {
+		m.run(t)
+	}
+}
+
+func rpoplpush(t *saga.Tx) {
+	m := listMove{rightEnd, leftEnd}
+	m.run(t)
+}
+
+// listMove moves an element of the list at argument 1 to that at argument 2.
+type listMove struct{ from, to *listEnd }
+
+// readMove reads arguments 3 and 4, or writes the error.
+func readMove(t *saga.Tx) (m listMove, ok bool) {
+	if m.from, ok = readEnd(t, 3); !ok {
+		return m, false
+	}
+	m.to, ok = readEnd(t, 4)
+	return m, ok
+}
+
+// run is the move that does not wait.
+func (m *listMove) run(t *saga.Tx) {
+	if !m.try(t) {
+		t.Out.Null()
+	}
+}
+
+// try moves an element, or writes the error, and tells whether it has replied:
+// it has not if there is no source.
+func (m *listMove) try(t *saga.Tx) bool {
+	src, dst := t.Args[1], t.Args[2]
+	if bytes.Equal(src, dst) {
+		return m.rotate(t)
+	}
+	steps := t.Steps(2)
+	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.Unasked, src, m.from.index}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.Unasked, dst}, Key: 1} // is it a list?
+	t.Do(steps)
+	outermost, _ := reply.Parse(steps[0].Reply)
+	length, _ := reply.Parse(steps[1].Reply)
+	switch {
+	case outermost.IsError() && t.Call.Waited:
+		return false
+	case outermost.IsError():
+		t.Out.Error(reply.Error(outermost.Bulk))
+	case outermost.Null():
+		return false
+	case length.IsError():
+		t.Out.Error(reply.Error(length.Bulk))
+	default:
+		m.move(t, outermost.Bulk)
+	}
+	return true
+}
+
+// move pushes before it pops, which is the order of Redis's keyspace events.
+func (m *listMove) move(t *saga.Tx, val []byte) {
+	steps := t.Steps(2)
+	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: [][]byte{nil, t.Args[2], val}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find(m.from.pop), Args: [][]byte{nil, t.Args[1]}, Key: 1}
+	t.Finish(steps)
+	t.Out.Bulk(val)
+}
+
+// rotate is the move within one list.
+func (m *listMove) rotate(t *saga.Tx) bool {
+	start := len(t.Out.Buf)
+	step := t.Steps(1)
+	step[0] = saga.Step{Cmd: t.Find("~lrotate"), Args: [][]byte{nil, t.Args[1], m.from.word, m.to.word}, Key: 1}
+	t.Into(step)
+	return len(t.Out.Buf) > start && !passesOver(t, start)
+}
+
+func lmoveMany(t *saga.Tx, n int, replied func()) {
+	m, ok := readMove(t)
+	if ok {
+		m.many(t, n, replied)
+		return
+	}
+	replied()
+	for range n - 1 {
+		_, _ = readMove(t)
+		replied()
+	}
+}
+
+func rpoplpushMany(t *saga.Tx, n int, replied func()) {
+	m := listMove{rightEnd, leftEnd}
+	m.many(t, n, replied)
+}
+
+// many moves an element n times, as long as there are any.
+func (m *listMove) many(t *saga.Tx, n int, replied func()) {
+	src, dst := t.Args[1], t.Args[2]
+	first, last := "0", strconv.Itoa(n-1)
+	if m.from == rightEnd {
+		first, last = strconv.Itoa(-n), "-1"
+	}
+	steps := t.Steps(2)
+	steps[0] = saga.Step{Cmd: t.Find("lrange"), Args: [][]byte{engine.Unasked, src, []byte(first), []byte(last)}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.Unasked, dst}, Key: 1} // is it a list?
+	t.Do(steps)
+	outermost, _ := reply.Parse(steps[0].Reply)
+	length, _ := reply.Parse(steps[1].Reply)
+	var vals [][]byte
+	failed := reply.Error("")
+	switch {
+	case outermost.IsError():
+		failed = reply.Error(outermost.Bulk)
+	case outermost.Len > 0 && length.IsError():
+		failed = reply.Error(length.Bulk)
+	default:
+		reply.Elements(steps[0].Reply, func(v reply.Value) { vals = append(vals, v.Bulk) })
+	}
+	if m.from == rightEnd {
+		slices.Reverse(vals)
+	}
+	steps = t.Steps(2 * len(vals))
+	for i, val := range vals {
+		steps[2*i] = saga.Step{Cmd: t.Find(m.to.push), Args: [][]byte{nil, dst, val}, Key: 1}
+		steps[2*i+1] = saga.Step{Cmd: t.Find(m.from.pop), Args: [][]byte{nil, src}, Key: 1}
+	}
+	if len(steps) > 0 {
+		t.Finish(steps)
+	}
+	for i := range n {
+		switch {
+		case failed != "":
+			t.Out.Error(failed)
+		case i < len(vals):
+			t.Out.Bulk(vals[i])
+		default:
+			t.Out.Null()
+		}
+		replied()
+	}
+}

@@ -1,0 +1,251 @@
+package programs
+
+import (
+	"bufio"
+	"io"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var migrateRow = command.Row{
+	Name:       "migrate",
+	Number:     325,
+	Group:      command.GroupGeneric,
+	Since:      "2.6.0",
+	Summary:    "Moves keys to another server",
+	Complexity: "O(N), N the bytes of the values, here and there",
+	Arity:      -6,
+	Flags:      command.Write | command.MovableKeys,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Tips:       []string{"nondeterministic_output"},
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 3}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete | command.Incomplete, Begin: command.Begin{Keyword: "KEYS", StartFrom: -2}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "host", Type: command.ArgString},
+		{Name: "port", Type: command.ArgInteger},
+		{Name: "key_or_empty_string", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "key", Type: command.ArgKey},
+			{Name: "empty_string", Type: command.ArgPureToken, Token: ""},
+		}},
+		{Name: "destination-db", Type: command.ArgInteger},
+		{Name: "timeout", Type: command.ArgInteger},
+		{Name: "copy", Type: command.ArgPureToken, Token: "COPY", Since: "3.0.0", Optional: true},
+		{Name: "replace", Type: command.ArgPureToken, Token: "REPLACE", Since: "3.0.0", Optional: true},
+		{Name: "authentication", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+			{Name: "password", Type: command.ArgString, Token: "AUTH", Since: "4.0.7", Optional: true},
+			{Name: "username_password", Type: command.ArgBlock, Token: "AUTH2", Since: "6.0.0", Optional: true, Args: []command.Arg{
+				{Name: "username", Type: command.ArgString},
+				{Name: "password", Type: command.ArgString},
+			}},
+		}},
+		{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true, Multiple: true},
+	},
+	History: []command.Change{
+		{Since: "3.0.0", What: "Takes `COPY` and `REPLACE`."},
+		{Since: "3.0.6", What: "Takes `KEYS`."},
+		{Since: "4.0.7", What: "Takes `AUTH`."},
+		{Since: "6.0.0", What: "Takes `AUTH2`."},
+	},
+}
+
+const (
+	errMigrateKeys    reply.Error = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
+	errMigrateConnect reply.Error = "IOERR error or timeout connecting to the client"
+	errMigrateWrite   reply.Error = "IOERR error or timeout writing to target instance"
+	errMigrateRead    reply.Error = "IOERR error or timeout reading to target instance"
+)
+
+const (
+	// migrateTimeout is how long the target may take for an answer unless MIGRATE says it.
+	migrateTimeout = time.Second
+	// migratePart is from how many bytes on keys are sent before more are read.
+	migratePart = 1 << 20
+)
+
+// migration is one run of MIGRATE. The saga has the keys locked until the target has answered. As the program waits
+// for that, it must not run on an event loop, nor own shards. Should this node or a shard fail between the target's
+// answer and the commit, the keys are on both servers.
+type migration struct {
+	t             *saga.Tx
+	copy, replace bool
+	auth          [][]byte // AUTH and its arguments
+	keys          [][]byte
+	timeout       time.Duration
+
+	peer     io.ReadWriteCloser // nil: no key was found yet
+	answers  *bufio.Reader
+	out      reply.Writer
+	greeting int      // how many answers come before those for keys
+	unknown  bool     // one of them was an error, so that keys may be in another database
+	sent     [][]byte // keys without an answer
+	moved    [][]byte
+	refusal  reply.Error
+}
+
+func migrate(t *saga.Tx) {
+	m := migration{t: t, out: reply.Writer{Proto: reply.RESP2}}
+	if refusal := m.parse(); refusal != "" {
+		t.Out.Error(refusal)
+		return
+	}
+	m.run()
+	if m.peer != nil {
+		_ = m.peer.Close()
+	}
+	steps := make([]saga.Step, 0, len(m.moved))
+	for _, key := range m.moved {
+		steps = append(steps, saga.Step{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1})
+	}
+	switch {
+	case m.refusal != "":
+		t.Out.Error(m.refusal)
+	case m.peer == nil:
+		t.Out.Simple("NOKEY")
+	default:
+		t.Out.OK()
+	}
+	t.Finish(steps)
+}
+
+func (m *migration) parse() reply.Error {
+	args := m.t.Args
+	m.keys = args[3:4]
+	for i := 6; i < len(args); i++ {
+		is, more := func(word string) bool { return engine.IsWord(args[i], word) }, len(args)-1-i
+		switch {
+		case is("COPY"):
+			m.copy = true
+		case is("REPLACE"):
+			m.replace = true
+		case is("AUTH") && more >= 1:
+			m.auth = [][]byte{[]byte("AUTH"), args[i+1]}
+			i++
+		case is("AUTH2") && more >= 2:
+			m.auth = [][]byte{[]byte("AUTH"), args[i+1], args[i+2]}
+			i += 2
+		case is("KEYS"):
+			if len(args[3]) > 0 {
+				return errMigrateKeys
+			}
+			m.keys = args[i+1:]
+			i = len(args)
+		default:
+			return reply.ErrSyntax
+		}
+	}
+	timeout, ok := num.ParseInt(args[5])
+	if _, isDB := num.ParseInt(args[4]); !ok || !isDB {
+		return reply.ErrNotInteger
+	}
+	if m.timeout = time.Duration(min(timeout, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond; timeout <= 0 {
+		m.timeout = migrateTimeout
+	}
+	return ""
+}
+
+// run sends all keys that are there, until the connection fails.
+func (m *migration) run() {
+	for _, key := range m.keys {
+		payload, life, there := dumped(m.t, key)
+		if !there {
+			continue
+		}
+		if m.peer == nil && !m.connect() {
+			return
+		}
+		words := [][]byte{[]byte("RESTORE"), key, num.AppendInt(nil, life), payload}
+		if m.replace {
+			words = append(words, []byte("REPLACE"))
+		}
+		m.write(words...)
+		m.sent = append(m.sent, key)
+		if len(m.out.Buf) >= migratePart && !m.exchange() {
+			return
+		}
+	}
+	if m.peer != nil {
+		m.exchange()
+	}
+}
+
+func (m *migration) connect() bool {
+	m.t.Way().LeaveLoop()
+	peer, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
+	if err != nil {
+		m.refusal = errMigrateConnect
+		return false
+	}
+	m.peer, m.answers = peer, bufio.NewReader(peer)
+	if m.auth != nil {
+		m.write(m.auth...)
+		m.greeting++
+	}
+	m.write([]byte("SELECT"), m.t.Args[4])
+	m.greeting++
+	return true
+}
+
+func (m *migration) write(words ...[]byte) {
+	m.out.Array(len(words))
+	for _, w := range words {
+		m.out.Bulk(w)
+	}
+}
+
+// exchange sends what was written and takes the answers; false: the connection has failed.
+func (m *migration) exchange() bool {
+	_, err := m.peer.Write(m.out.Buf)
+	if m.out.Buf = m.out.Buf[:0]; err != nil {
+		return m.fail(errMigrateWrite)
+	}
+	for ; m.greeting > 0; m.greeting-- {
+		ok, alive := m.answer()
+		if !alive {
+			return false
+		}
+		m.unknown = m.unknown || !ok
+	}
+	for _, key := range m.sent {
+		ok, alive := m.answer()
+		if !alive {
+			return false
+		}
+		if ok && !m.unknown && !m.copy {
+			m.moved = append(m.moved, key)
+		}
+	}
+	m.sent = m.sent[:0]
+	return true
+}
+
+// answer reads an answer. ok tells that it is no error, alive that there is one.
+func (m *migration) answer() (ok, alive bool) {
+	line, err := m.answers.ReadSlice('\n')
+	if err != nil {
+		return false, m.fail(errMigrateRead)
+	}
+	if line[0] != '-' {
+		return true, true
+	}
+	if m.refusal == "" {
+		m.refusal = reply.Error("ERR Target instance replied with error: " + strings.TrimRight(string(line[1:]), "\r\n"))
+	}
+	return false, true
+}
+
+func (m *migration) fail(why reply.Error) bool {
+	if m.refusal == "" {
+		m.refusal = why
+	}
+	return false
+}

@@ -1,0 +1,42 @@
+package programs
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// LongRead is a command on one key that only reads, and has left its event loop as it takes long there. Its words are those of that
+// command. It goes in slices, see Slices.
+const LongRead = "~longread"
+
+var longReadRow = command.Row{
+	Name: LongRead, Number: 469, Group: command.GroupGeneric, Arity: -2, Flags: command.ReadOnly | command.Internal,
+	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSaga,
+}
+
+var readCommands = []saga.Command{{Row: &longReadRow, Run: longRead, Shares: always}}
+
+func longRead(t *saga.Tx) {
+	t.Way().LeaveLoop()
+	if t.Way().Mixed() {
+		t.Into([]saga.Step{{Cmd: t.Env().Table.Lookup(t.Args[0]), Args: t.Args, Key: 1}})
+		return
+	}
+	part := *t.Out
+	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
+	words := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
+	for next := uint64(1); next != 0; {
+		part.Buf = nil
+		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: words, Key: 1}}
+		t.DoIn(&part, steps)
+		next = binary.LittleEndian.Uint64(steps[0].Reply)
+		t.Out.Raw(steps[0].Reply[engine.SliceHead:])
+		words[2] = num.AppendInt(nil, int64(next))
+	}
+	t.Out.Errs += part.Errs
+}

@@ -1,0 +1,39 @@
+package programs
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// TestScanByMessages: a scan that asks several shards at once meets each key once, and no page
+// has twice of what was asked for.
+func TestScanByMessages(t *testing.T) {
+	const keys = 100
+	n := newLocalNode(t, 8)
+	for i := range keys {
+		n.do(fmt.Sprint("SET key", i, " 1"))
+	}
+	for count := 1; count <= 2*keys; count *= 2 {
+		met := map[string]bool{}
+		for cursor, page := "0", 1; page == 1 || cursor != "0"; page++ {
+			reply := n.byMessages(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
+			words := strings.Fields(reply) // *2 $n cursor *n, and $n before each name
+			cursor = words[2]
+			if found := (len(words) - 4) / 2; found >= 2*count {
+				t.Errorf("COUNT %d gives %d keys", count, found)
+			}
+			for i := 5; i < len(words); i += 2 {
+				if met[words[i]] {
+					t.Errorf("COUNT %d: %s comes twice", count, words[i])
+				}
+				met[words[i]] = true
+			}
+		}
+		if len(met) != keys {
+			t.Errorf("COUNT %d gives %d keys in all", count, len(met))
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package programs
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/set"
+)
+
+var sdiffRow = command.Row{
+	Name:       "sdiff",
+	Number:     187,
+	Group:      command.GroupSet,
+	Since:      "1.0.0",
+	Summary:    "The members of the first set that no other set has",
+	Complexity: "O(N), N the members of all sets",
+	Arity:      -2,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatSet,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"nondeterministic_output_order"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+var sdiffstoreRow = command.Row{
+	Name:       "sdiffstore",
+	Number:     188,
+	Group:      command.GroupSet,
+	Since:      "1.0.0",
+	Summary:    "SDIFF, stored in a key",
+	Complexity: "O(N), N the members of all sets",
+	Arity:      -3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatSet,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "destination", Type: command.ArgKey},
+		{Name: "key", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+	},
+}
+
+func sdiff(t *saga.Tx) {
+	if len(t.Args) == 2 {
+		wholeSet(t)
+		return
+	}
+	if members, ok := difference(t, t.Args[1:]); ok {
+		writeMembers(t, members)
+	}
+}
+
+func sdiffstore(t *saga.Tx) {
+	if members, ok := difference(t, t.Args[2:]); ok {
+		storeMembers(t, members)
+	}
+}
+
+// difference returns the members of the first set that no other has, in its
+// order. ok is false, and the error is written, if a key holds another type.
+func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
+	sets, ok := measureSets(t, keys)
+	if !ok || sets[0].size == 0 {
+		return noMembers, ok
+	}
+	first, others, sum := sets[0], sets[1:1], int64(0)
+	for _, other := range sets[1:] {
+		if bytes.Equal(other.key, first.key) {
+			return noMembers, true
+		}
+		if other.size > 0 {
+			others = append(others, other)
+			sum += other.size
+		}
+	}
+	members = first.all(t)
+	// Reading a member of another set and indexing it costs about twice as much
+	// as looking up one of the first set; the last lookup is always needed.
+	if 2*sum < int64(len(others)-1)*first.size {
+		return subtractRead(t, members, others), true
+	}
+	// The larger a set is, the more it is likely to take away.
+	slices.SortStableFunc(others, func(a, b setInput) int { return cmp.Compare(b.size, a.size) })
+	for i := range others {
+		if r := members.Parse(); r.Left == 0 {
+			break
+		}
+		members = others[i].filter(t, set.Diff, members)
+	}
+	return members, true
+}
+
+// subtractRead reads the other sets whole and takes them away from members in
+// one pass: for many sets that are small beside the first.
+func subtractRead(t *saga.Tx, members set.Members, others []setInput) set.Members {
+	total := sizeOf(others)
+	readSets(t, others, total)
+	taken := set.Build(nil, total)
+	index := newMemberIndex(t, total)
+	for i := range others {
+		index.addAll(&taken, others[i].members)
+	}
+	r := members.Parse()
+	left := set.Build(nil, r.Left)
+	for r.Left > 0 {
+		member, encoded := r.Next()
+		if bucket, _ := index.find(taken.At(), member, encoded); *bucket == 0 {
+			left.Add(encoded)
+		}
+	}
+	return left.End('*')
+}

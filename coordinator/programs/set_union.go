@@ -1,0 +1,146 @@
+package programs
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/set"
+)
+
+var sunionRow = command.Row{
+	Name:       "sunion",
+	Number:     214,
+	Group:      command.GroupSet,
+	Since:      "1.0.0",
+	Summary:    "The members that any of the sets has",
+	Complexity: "O(N), N the members of all sets",
+	Arity:      -2,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatSet,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"nondeterministic_output_order"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+var sunionstoreRow = command.Row{
+	Name:       "sunionstore",
+	Number:     215,
+	Group:      command.GroupSet,
+	Since:      "1.0.0",
+	Summary:    "SUNION, stored in a key",
+	Complexity: "O(N), N the members of all sets",
+	Arity:      -3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatSet,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "destination", Type: command.ArgKey},
+		{Name: "key", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+	},
+}
+
+func sunion(t *saga.Tx) {
+	if len(t.Args) == 2 {
+		wholeSet(t)
+		return
+	}
+	if sets, ok := openSets(t, t.Args[1:]); ok {
+		writeUnion(t, t.Out, sets)
+	}
+}
+
+func sunionstore(t *saga.Tx) {
+	to, keys := t.Args[1], t.Args[2:]
+	sets, ok := openSets(t, keys)
+	switch {
+	case !ok:
+	case t.Way().Long(sizeOf(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
+		union := slicedSet{t: t, key: to} // which finds what comes twice
+		for i := range sets {
+			sets[i].slices(t, union.add)
+		}
+		t.Out.Int(union.size)
+	default:
+		var union reply.Writer
+		writeUnion(t, &union, sets)
+		storeMembers(t, union.Buf)
+	}
+}
+
+// sortedMost is up to how many members integers are sorted, which is about
+// where Redis's union is an intset.
+const sortedMost = 1024
+
+// writeUnion writes what the sets have together: integers, if not
+// many, ascending; else in the order of sets, the largest set last, because what
+// comes last need not be indexed.
+func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
+	total, most, largest := 0, 0, 0
+	readSets(t, sets, sizeOf(sets))
+	for i := range sets {
+		r := sets[i].members.Parse()
+		total += r.Left
+		if r.Left > most {
+			most, largest = r.Left, i
+		}
+	}
+	if total <= sortedMost && writeSortedUnion(w, sets, total) {
+		return
+	}
+	found := set.Build(slices.Grow(w.Buf, len(sets[largest].members)), total)
+	index := newMemberIndex(t, total-most)
+	for i := range sets {
+		if i != largest {
+			index.addAll(&found, sets[i].members)
+		}
+	}
+	index.addOthers(&found, sets[largest].members)
+	w.Buf = found.End(setKind(w))
+}
+
+// setKind is the type byte of a set's header.
+func setKind(w *reply.Writer) byte {
+	if w.Resp3() {
+		return '~'
+	}
+	return '*'
+}
+
+// writeSortedUnion writes the union if all members, total of them before
+// repetitions are taken out, are integers.
+func writeSortedUnion(w *reply.Writer, sets []setInput, total int) bool {
+	var ints []int64
+	for i := range sets {
+		for r := sets[i].members.Parse(); r.Left > 0; {
+			member, _ := r.Next()
+			n, ok := num.ParseInt(member)
+			if !ok {
+				return false
+			}
+			if ints == nil {
+				ints = make([]int64, 0, total)
+			}
+			ints = append(ints, n)
+		}
+	}
+	slices.Sort(ints)
+	ints = slices.Compact(ints)
+	w.Set(len(ints))
+	for _, n := range ints {
+		w.BulkInt(n)
+	}
+	return true
+}

@@ -1,0 +1,205 @@
+package programs
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/shard/data/num"
+)
+
+// ranked is an element, and the most of what decides on its place that fits into 8
+// bytes: those with smaller keys come first, and those with equal ones are compared.
+type ranked struct {
+	key     uint64
+	element uint32
+}
+
+// rank puts the elements into their order, as far as the places from … end need it; false:
+// one that is to be a number is none. It reads what BY names, and with together what
+// gets ask for, too.
+func (s *sorting) rank(from, end int, gets []*lookup, together bool) bool {
+	n := len(s.at)
+	order, spare := s.room.ranks(n)
+	s.order = order
+	weights := make([][]byte, 0)
+	if s.alpha && s.by != nil {
+		weights = make([][]byte, n)
+	}
+	ok := true
+	take := func(element int, weight []byte) {
+		r := &s.order[element]
+		r.element = uint32(element)
+		if !s.alpha {
+			score, isNumber := sortScore(weight)
+			ok = ok && isNumber
+			r.key = scoreKey(score)
+		} else {
+			if weight != nil && s.store == nil {
+				weight = cutZero(weight) // strcoll sees no more
+			}
+			r.key = textKey(weight)
+			if s.by != nil {
+				weights[element] = weight
+			}
+		}
+		if s.desc {
+			r.key = ^r.key
+		}
+	}
+	if s.by == nil {
+		for i := range n {
+			take(i, s.text(i))
+		}
+	} else {
+		s.weigh(take, gets, together)
+	}
+	if !ok {
+		return false
+	}
+	sortRanked(s.order, spare)
+	s.settle(from, end, weights)
+	return true
+}
+
+// weigh calls take with what BY names for each element.
+func (s *sorting) weigh(take func(element int, weight []byte), gets []*lookup, together bool) {
+	by := []sortPattern{*s.by}
+	if together {
+		looks := lookups(gets, by)
+		s.look(looks, len(s.at), func(i int) int { return i })
+		for i := range s.at {
+			weight, _ := by[0].in.value(&s.found, i, by[0].nth)
+			take(i, weight)
+		}
+		return
+	}
+	looks := lookups(nil, by)
+	for from := 0; from < len(s.at); from += sortPart {
+		n := min(sortPart, len(s.at)-from)
+		s.look(looks, n, func(i int) int { return from + i })
+		for i := range n {
+			weight, _ := looks[0].value(&s.found, i, 0)
+			take(from+i, weight)
+		}
+	}
+}
+
+// settle compares the elements whose keys are equal.
+func (s *sorting) settle(from, end int, weights [][]byte) {
+	compare := func(a, b ranked) int {
+		c := 0
+		switch {
+		case !s.alpha:
+			c = bytes.Compare(s.text(int(a.element)), s.text(int(b.element)))
+		case s.by == nil && s.store == nil:
+			c = bytes.Compare(cutZero(s.text(int(a.element))), cutZero(s.text(int(b.element))))
+		case s.by == nil:
+			c = bytes.Compare(s.text(int(a.element)), s.text(int(b.element)))
+		default:
+			c = compareWeights(weights[a.element], weights[b.element])
+		}
+		if s.desc {
+			c = -c
+		}
+		return cmp.Or(c, cmp.Compare(a.element, b.element))
+	}
+	for first := 0; first < end; {
+		next := first + 1
+		for next < len(s.order) && s.order[next].key == s.order[first].key {
+			next++
+		}
+		if next > from && next-first > 1 {
+			slices.SortFunc(s.order[first:next], compare)
+		}
+		first = next
+	}
+}
+
+// compareWeights puts what is not there before what is empty.
+func compareWeights(a, b []byte) int {
+	if a == nil || b == nil {
+		return cmp.Compare(btoi(a != nil), btoi(b != nil))
+	}
+	return bytes.Compare(a, b)
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// sortScore reads a number as C's strtod does, which passes over space before it and
+// stops at a zero byte; nothing at all is 0.
+func sortScore(b []byte) (score float64, ok bool) {
+	if n, isInt := num.ParseInt(b); isInt {
+		return float64(n), true
+	}
+	b = cutZero(b)
+	if len(b) == 0 {
+		return 0, true
+	}
+	score, ok = num.ParseFloat(bytes.TrimLeft(b, " \t\n\v\f\r"))
+	return score, ok && (score == 0 || math.Abs(score) >= smallestNormal)
+}
+
+// smallestNormal is the least number that strtod reads without an error.
+const smallestNormal = 0x1p-1022
+
+// scoreKey keeps the order of numbers.
+func scoreKey(score float64) uint64 {
+	bits := math.Float64bits(score + 0) // no negative zero
+	if bits>>63 != 0 {
+		return ^bits
+	}
+	return bits | 1<<63
+}
+
+// textKey is the first bytes of a text.
+func textKey(text []byte) uint64 {
+	var first [8]byte
+	copy(first[:], text)
+	return binary.BigEndian.Uint64(first[:])
+}
+
+// radixFrom is from how many elements on sortRanked goes digit by digit.
+const radixFrom = 256
+
+// sortRanked sorts by keys, with spare memory for as many. Elements with equal ones may
+// be in any order.
+func sortRanked(list, spare []ranked) {
+	if len(list) < radixFrom {
+		slices.SortFunc(list, func(a, b ranked) int { return cmp.Compare(a.key, b.key) })
+		return
+	}
+	var counts [8][256]uint32
+	for i := range list {
+		for digit, key := 0, list[i].key; digit < 8; digit, key = digit+1, key>>8 {
+			counts[digit][byte(key)]++
+		}
+	}
+	from, to := list, spare
+	for digit := range counts {
+		count, shift := &counts[digit], 8*digit
+		if count[byte(from[0].key>>shift)] == uint32(len(list)) {
+			continue // all have the same
+		}
+		at := uint32(0)
+		for i, n := range count {
+			count[i], at = at, at+n
+		}
+		for _, r := range from {
+			place := &count[byte(r.key>>shift)]
+			to[*place] = r
+			*place++
+		}
+		from, to = to, from
+	}
+	if &from[0] != &list[0] {
+		copy(list, from)
+	}
+}

@@ -1,0 +1,180 @@
+package programs
+
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var sortCommands = []saga.Command{
+	{Row: &sortRow, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
+	{Row: &sortRoRow, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
+}
+
+var sortRow = command.Row{
+	Name:       "sort",
+	Number:     203,
+	Group:      command.GroupGeneric,
+	Since:      "1.0.0",
+	Summary:    "The elements of a list, set or sorted set in order, or what is found by their names",
+	Complexity: "O(N+M*log(M)), N the elements and M those returned; O(N) where nothing is sorted",
+	Arity:      -2,
+	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
+	Keys: []command.KeySpec{
+		sortedKey, sortLookups,
+		{Access: command.OW | command.Update, Notes: "The key of STORE, which may stand anywhere among the options"},
+	},
+	Route: command.RouteSaga,
+	Args:  append(sortArgs[:len(sortArgs):len(sortArgs)], command.Arg{Name: "destination", Type: command.ArgKey, KeySpec: 2, Token: "STORE", Optional: true}),
+}
+
+var sortRoRow = command.Row{
+	Name:       "sort_ro",
+	Number:     204,
+	Group:      command.GroupGeneric,
+	Since:      "7.0.0",
+	Summary:    "SORT without STORE",
+	Complexity: "O(N+M*log(M)), N the elements and M those returned; O(N) where nothing is sorted",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.MovableKeys,
+	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
+	Keys:       []command.KeySpec{sortedKey, sortLookups},
+	Route:      command.RouteSaga,
+	Args:       sortArgs,
+}
+
+var (
+	sortedKey   = command.Key1(command.RO | command.Access)[0]
+	sortLookups = command.KeySpec{Access: command.RO | command.Access, Notes: "The keys of BY and GET, whose names are made of the elements"}
+)
+
+var sortArgs = []command.Arg{
+	{Name: "key", Type: command.ArgKey},
+	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "BY", Optional: true},
+	{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
+		{Name: "offset", Type: command.ArgInteger},
+		{Name: "count", Type: command.ArgInteger},
+	}},
+	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "GET", Optional: true, Multiple: true, MultipleToken: true},
+	{Name: "order", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "asc", Type: command.ArgPureToken, Token: "ASC"},
+		{Name: "desc", Type: command.ArgPureToken, Token: "DESC"},
+	}},
+	{Name: "sorting", Type: command.ArgPureToken, Token: "ALPHA", Optional: true},
+}
+
+// sortQuery is what a SORT asks for.
+type sortQuery struct {
+	by          *sortPattern // nil: the elements themselves
+	unsorted    bool         // a BY names no keys
+	desc, alpha bool
+	skip, count int64 // count is negative for all
+	gets        []sortPattern
+	store       []byte // nil: the client gets the outcome
+}
+
+// parseSort reads the options, or writes the error.
+func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
+	q.count = -1
+	readOnly := t.Cmd.Flags&command.ReadOnly != 0
+	for i := 2; i < len(t.Args); i++ {
+		word, left := t.Args[i], len(t.Args)-i-1
+		switch {
+		case engine.IsWord(word, "ASC"):
+			q.desc = false
+		case engine.IsWord(word, "DESC"):
+			q.desc = true
+		case engine.IsWord(word, "ALPHA"):
+			q.alpha = true
+		case engine.IsWord(word, "LIMIT") && left >= 2:
+			if q.skip, ok = num.ParseInt(t.Args[i+1]); ok {
+				q.count, ok = num.ParseInt(t.Args[i+2])
+			}
+			if !ok {
+				t.Out.Error(reply.ErrNotInteger)
+				return q, false
+			}
+			i += 2
+		case engine.IsWord(word, "STORE") && left >= 1 && !readOnly:
+			q.store = t.Args[i+1]
+			i++
+		case engine.IsWord(word, "BY") && left >= 1:
+			by := readPattern(t.Args[i+1])
+			q.by, q.unsorted = &by, q.unsorted || by.kind != patternKeys
+			i++
+		case engine.IsWord(word, "GET") && left >= 1:
+			q.gets = append(q.gets, readPattern(t.Args[i+1]))
+			i++
+		default:
+			t.Out.Error(reply.ErrSyntax)
+			return q, false
+		}
+	}
+	q.skip = max(q.skip, 0)
+	return q, true
+}
+
+// sortPattern is the argument of a BY or GET: the name of a key, around the element, and
+// perhaps a field of the hash there.
+type sortPattern struct {
+	kind          patternKind
+	before, after []byte
+	field         []byte // nil: the key is a string's
+
+	in  *lookup // which reads the keys
+	nth int     // of its fields
+}
+
+type patternKind uint8
+
+const (
+	patternKeys    patternKind = iota
+	patternElement             // "#": the element itself
+	patternNothing             // it has no place for the element
+)
+
+// readPattern splits a pattern as Redis does, which looks for its signs up to the first
+// zero byte only.
+func readPattern(b []byte) sortPattern {
+	text := cutZero(b)
+	star := bytes.IndexByte(text, '*')
+	switch {
+	case string(text) == "#":
+		return sortPattern{kind: patternElement}
+	case star < 0:
+		return sortPattern{kind: patternNothing}
+	}
+	p := sortPattern{before: b[:star], after: b[star+1:]}
+	if arrow := bytes.Index(text[star+1:], []byte("->")); arrow >= 0 && len(text) > star+1+arrow+len("->") {
+		p.after, p.field = p.after[:arrow], p.after[arrow+len("->"):]
+	}
+	return p
+}
+
+// cutZero returns what is before the first zero byte, which is where C's strings end.
+func cutZero(b []byte) []byte {
+	if end := bytes.IndexByte(b, 0); end >= 0 {
+		return b[:end]
+	}
+	return b
+}
+
+// looksUp tells whether a SORT may look at other keys than those it names.
+func looksUp(args [][]byte) bool {
+	return len(args) > 3 && bytes.IndexByte(bytes.Join(args[2:], nil), '*') >= 0
+}
+
+// storesNothing tells whether a SORT only reads.
+func storesNothing(args [][]byte) bool {
+	for _, word := range args[2:] {
+		if engine.IsWord(word, "STORE") {
+			return false
+		}
+	}
+	return true
+}

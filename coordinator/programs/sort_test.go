@@ -1,0 +1,62 @@
+package programs
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// TestSortRanked: the order of keys is that of what they were made of, however many
+// there are.
+func TestSortRanked(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		scores := rapid.SliceOfN(rapid.Float64(), 0, 3*radixFrom).Draw(t, "scores")
+		list := make([]ranked, len(scores))
+		for i, score := range scores {
+			list[i] = ranked{scoreKey(score), uint32(i)}
+		}
+		sortRanked(list, make([]ranked, len(list)))
+		got := make([]float64, len(list))
+		for i, r := range list {
+			got[i] = scores[r.element]
+		}
+		if slices.Sort(scores); !slices.EqualFunc(got, scores, func(a, b float64) bool { return a == b }) {
+			t.Fatalf("got %v", got)
+		}
+	})
+	if scoreKey(math.Copysign(0, -1)) != scoreKey(0) {
+		t.Error("two zeros")
+	}
+}
+
+// TestSortIsStable: elements that are equal stay as they were, also from the last down.
+func TestSortIsStable(t *testing.T) {
+	n := newLocalNode(t, 3)
+	n.do("RPUSH l 4 1 3 2")
+	n.do("MSET w_1 a w_2 a w_3 a w_4 b")
+	n.expect("SORT l BY w_* ALPHA", "*4 $1 1 $1 3 $1 2 $1 4")
+	n.expect("SORT l BY w_* ALPHA DESC", "*4 $1 4 $1 1 $1 3 $1 2")
+}
+
+func TestReadPattern(t *testing.T) {
+	for text, want := range map[string]sortPattern{
+		"#":         {kind: patternElement},
+		"":          {kind: patternNothing},
+		"a->b":      {kind: patternNothing},
+		"a\x00*":    {kind: patternNothing},
+		"*":         {},
+		"a*b":       {before: []byte("a"), after: []byte("b")},
+		"a*b->c":    {before: []byte("a"), after: []byte("b"), field: []byte("c")},
+		"a*->":      {before: []byte("a"), after: []byte("->")},
+		"a->*->b->": {before: []byte("a->"), field: []byte("b->")},
+	} {
+		got := readPattern([]byte(text))
+		if got.kind != want.kind || string(got.before) != string(want.before) || string(got.after) != string(want.after) ||
+			string(got.field) != string(want.field) || cmp.Compare(len(got.field), 0) != cmp.Compare(len(want.field), 0) {
+			t.Errorf("%q is %+v", text, got)
+		}
+	}
+}

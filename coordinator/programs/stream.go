@@ -1,0 +1,122 @@
+package programs
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/stream"
+)
+
+// The commands on several streams, and those that have no key.
+var streamCommands = []saga.Command{
+	{Row: &xreadRow, Run: xread, Shares: onlyLooks},
+	{Row: &xreadgroupRow, Run: xreadgroup},
+	{Row: &stream.XgroupHelpRow, Run: xgroupHelp},
+	{Row: &stream.XinfoHelpRow, Run: xinfoHelp},
+}
+
+var xreadRow = command.Row{
+	Name:       "xread",
+	Number:     351,
+	Group:      command.GroupStream,
+	Since:      "5.0.0",
+	Summary:    "New entries of several streams, waiting for one",
+	Complexity: "O(log(N)+M) a stream, N its entries and M those returned",
+	Arity:      -4,
+	Flags:      command.Blocking | command.ReadOnly | command.MovableKeys,
+	ACL:        command.CatStream,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 1}, Find: command.Find{Last: -1, Step: 1, Limit: 2}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
+		{Name: "milliseconds", Type: command.ArgInteger, Token: "BLOCK", Optional: true},
+		{Name: "streams", Type: command.ArgBlock, Token: "STREAMS", Args: []command.Arg{
+			{Name: "key", Type: command.ArgKey, Multiple: true},
+			{Name: "id", Type: command.ArgString, Multiple: true},
+		}},
+	},
+}
+
+var xreadgroupRow = command.Row{
+	Name:       "xreadgroup",
+	Number:     352,
+	Group:      command.GroupStream,
+	Since:      "5.0.0",
+	Summary:    "New entries of several streams for a consumer of a group, waiting for one",
+	Complexity: "O(log(N)+M) a stream, N its entries and M those returned",
+	Arity:      -7,
+	Flags:      command.Blocking | command.Write | command.MovableKeys,
+	ACL:        command.CatStream,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 4}, Find: command.Find{Last: -1, Step: 1, Limit: 2}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "group_consumer", Type: command.ArgBlock, Token: "GROUP", Args: []command.Arg{
+			{Name: "group", Type: command.ArgString},
+			{Name: "consumer", Type: command.ArgString},
+		}},
+		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
+		{Name: "milliseconds", Type: command.ArgInteger, Token: "BLOCK", Optional: true},
+		{Name: "noack", Type: command.ArgPureToken, Token: "NOACK", Optional: true},
+		{Name: "streams", Type: command.ArgBlock, Token: "STREAMS", Args: []command.Arg{
+			{Name: "key", Type: command.ArgKey, Multiple: true},
+			{Name: "id", Type: command.ArgString, Multiple: true},
+		}},
+	},
+}
+
+// onlyLooks tells whether an XREAD does not wait.
+func onlyLooks(args [][]byte) bool {
+	for _, word := range args[1:] {
+		if engine.IsWord(word, "STREAMS") {
+			return true
+		}
+		if engine.IsWord(word, "BLOCK") {
+			return false
+		}
+	}
+	return true
+}
+
+func xread(t *saga.Tx) { readStreams(t, false) }
+
+func xreadgroup(t *saga.Tx) { readStreams(t, true) }
+
+func xgroupHelp(t *saga.Tx) {
+	writeHelp(t, []string{
+		"XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+		"CREATE <key> <groupname> <id|$> [option]",
+		"    Create a new consumer group. Options are:",
+		"    * MKSTREAM",
+		"      Create the empty stream if it does not exist.",
+		"    * ENTRIESREAD entries_read",
+		"      Set the group's entries_read counter (internal use).",
+		"CREATECONSUMER <key> <groupname> <consumer>",
+		"    Create a new consumer in the specified group.",
+		"DELCONSUMER <key> <groupname> <consumer>",
+		"    Remove the specified consumer.",
+		"DESTROY <key> <groupname>",
+		"    Remove the specified group.",
+		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
+		"    Set the current group ID and entries_read counter.",
+		"HELP",
+		"    Prints this help.",
+	})
+}
+
+func xinfoHelp(t *saga.Tx) {
+	writeHelp(t, []string{
+		"XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+		"CONSUMERS <key> <groupname>",
+		"    Show consumers of <groupname>.",
+		"GROUPS <key>",
+		"    Show the stream consumer groups.",
+		"STREAM <key> [FULL [COUNT <count>]",
+		"    Show information about the stream.",
+		"HELP",
+		"    Prints this help.",
+	})
+}

@@ -1,0 +1,320 @@
+package programs
+
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/stream"
+)
+
+const (
+	errUnbalanced reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
+	errGroupOnly  reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
+	errNoAckOnly  reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+	errGroupNone  reply.Error = "ERR Missing GROUP option for XREADGROUP"
+	errLastOfAll  reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
+		"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+	errNewOnly    reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
+)
+
+// streamRead is what XREAD and XREADGROUP read.
+type streamRead struct {
+	keys, ids [][]byte // an ID, or newest, or stream.NewEntries
+	count     int64    // entries a stream, 0: all
+	blocks    bool
+	timeout   int64    // milliseconds, 0: none
+	group     [][]byte // its name, the consumer's and perhaps NOACK; nil for XREAD
+}
+
+// newest stands for the ID of a stream's last entry.
+const newest = "$"
+
+// blockedCount is how many entries a client gets that has waited, without a COUNT.
+const blockedCount = 1000
+
+func readStreams(t *saga.Tx, grouped bool) {
+	var r streamRead
+	if !r.read(t, grouped) || !r.check(t) {
+		return
+	}
+	if r.now(t) {
+		return
+	}
+	if !r.blocks || !mayWait(t) {
+		t.Out.NullArray()
+		return
+	}
+	r.wait(t)
+}
+
+// read reads the arguments up to the IDs, or writes the error.
+func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
+	var noAck [][]byte
+	for i := 1; i < len(t.Args); i++ {
+		word, rest := t.Args[i], t.Args[i+1:]
+		switch ok = true; {
+		case len(rest) > 0 && engine.IsWord(word, "BLOCK"):
+			i++
+			ok = r.readTimeout(t, rest[0])
+		case len(rest) > 0 && engine.IsWord(word, "COUNT"):
+			i++
+			if r.count, ok = num.ParseInt(rest[0]); !ok {
+				t.Out.Error(reply.ErrNotInteger)
+			}
+			r.count = max(r.count, 0)
+		case len(rest) > 0 && engine.IsWord(word, "STREAMS"):
+			return r.readKeys(t, rest, grouped, noAck)
+		case len(rest) > 1 && engine.IsWord(word, "GROUP"):
+			i += 2
+			if r.group = rest[:2:2]; !grouped {
+				t.Out.Error(errGroupOnly)
+				return false
+			}
+		case engine.IsWord(word, "NOACK"):
+			if noAck = t.Args[i : i+1]; !grouped {
+				t.Out.Error(errNoAckOnly)
+				return false
+			}
+		default:
+			t.Out.Error(reply.ErrSyntax)
+			return false
+		}
+		if !ok {
+			return false
+		}
+	}
+	t.Out.Error(reply.ErrSyntax)
+	return false
+}
+
+func (r *streamRead) readTimeout(t *saga.Tx, text []byte) (ok bool) {
+	if t.Way().Scripted() {
+		t.Out.Error("ERR " + reply.Error(reply.Text(t.Args[0])) + " command is not allowed with BLOCK option from scripts")
+		return false
+	}
+	r.blocks = true
+	if r.timeout, ok = num.ParseInt(text); !ok {
+		t.Out.Error(errTimeoutInt)
+	} else if r.timeout < 0 {
+		t.Out.Error(reply.ErrTimeoutNeg)
+		return false
+	}
+	r.timeout = min(r.timeout, maxTimeout)
+	return ok
+}
+
+func (r *streamRead) readKeys(t *saga.Tx, words [][]byte, grouped bool, noAck [][]byte) bool {
+	if len(words)%2 != 0 {
+		t.Out.Error(errUnbalanced)
+		return false
+	}
+	if grouped && r.group == nil {
+		t.Out.Error(errGroupNone)
+		return false
+	}
+	r.keys, r.ids = words[:len(words)/2], words[len(words)/2:]
+	if grouped {
+		r.group = append(r.group, noAck...)
+	}
+	return true
+}
+
+// check checks IDs and, where their steps would not, keys and groups, or writes the first error.
+func (r *streamRead) check(t *saga.Tx) bool {
+	n, refusal := r.badID()
+	if refusal == "" {
+		if r.group == nil || n == 1 {
+			return true
+		}
+	}
+	for i, answer := range r.lasts(t, r.keys[:n]) {
+		if v, _ := reply.Parse(answer); v.IsError() {
+			t.Out.Error(r.errorOf(t, r.keys[i], v.Bulk))
+			return false
+		}
+	}
+	if refusal != "" {
+		t.Out.Error(refusal)
+	}
+	return refusal == ""
+}
+
+// badID returns the first error of an ID, and how many keys are to be looked at before it is told.
+func (r *streamRead) badID() (keys int, refusal reply.Error) {
+	for i, id := range r.ids {
+		switch string(id) {
+		case newest:
+			if r.group != nil {
+				return i + 1, errLastOfAll
+			}
+		case stream.NewEntries:
+			if r.group == nil {
+				return i + 1, errNewOnly
+			}
+		default:
+			if _, ok := stream.ParseID(id, 0); !ok {
+				return i + 1, stream.ErrID
+			}
+		}
+	}
+	return len(r.ids), ""
+}
+
+// lasts returns the last ID of each stream, or an error if it cannot be read.
+func (r *streamRead) lasts(t *saga.Tx, keys [][]byte) [][]byte {
+	steps := make([]saga.Step, len(keys))
+	for i, key := range keys {
+		args := [][]byte{nil, key}
+		if r.group != nil {
+			args = append(args, r.group[0])
+		}
+		steps[i] = saga.Step{Cmd: t.Find("~xcheck"), Args: args, Key: 1}
+	}
+	t.Do(steps)
+	answers := make([][]byte, len(keys))
+	for i := range steps {
+		answers[i] = steps[i].Reply
+	}
+	return answers
+}
+
+// now replies with what can be read, or with an error, and tells whether it has replied.
+func (r *streamRead) now(t *saga.Tx) bool {
+	name := "~xread"
+	if r.group != nil {
+		name = "~xreadgroup"
+	}
+	if len(r.keys) == 1 && string(r.ids[0]) != newest && !t.Call.Waited {
+		return r.one(t, name)
+	}
+	steps := make([]saga.Step, 0, len(r.keys))
+	for i, key := range r.keys {
+		if string(r.ids[i]) == newest {
+			steps = append(steps, saga.Step{Cmd: t.Find("~xcheck"), Args: [][]byte{nil, key}, Key: 1})
+			continue
+		}
+		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], r.count), Key: 1})
+	}
+	answers := reply.Writer{Proto: t.Out.Proto}
+	t.DoIn(&answers, steps)
+	some := 0
+	for i := range steps {
+		answer := steps[i].Reply
+		switch {
+		case len(answer) == 0 || string(r.ids[i]) == newest && answer[0] != '-':
+			steps[i].Reply = nil
+		case answer[0] != '-':
+			some++
+		case t.Call.Waited && r.group == nil: // it waits on for the others
+			steps[i].Reply = nil
+		default:
+			v, _ := reply.Parse(answer)
+			t.Out.Error(r.errorOf(t, r.keys[i], v.Bulk))
+			return true
+		}
+	}
+	if some == 0 {
+		return false
+	}
+	stream.WriteRead(t.Out, some)
+	for i := range steps {
+		if answer := steps[i].Reply; len(answer) > 0 {
+			stream.WriteKey(t.Out, r.keys[i])
+			t.Out.Raw(answer)
+		}
+	}
+	return true
+}
+
+// one is now for a single stream, whose entries go to the client's output at once.
+func (r *streamRead) one(t *saga.Tx, name string) bool {
+	start := len(t.Out.Buf)
+	stream.WriteRead(t.Out, 1)
+	stream.WriteKey(t.Out, r.keys[0])
+	head := len(t.Out.Buf)
+	steps := t.Steps(1)
+	steps[0] = saga.Step{Cmd: t.Find(name), Args: r.args(r.keys[0], r.ids[0], r.count), Key: 1}
+	t.Into(steps)
+	switch {
+	case len(t.Out.Buf) == head:
+		t.Out.Buf = t.Out.Buf[:start]
+		return false
+	case t.Out.Buf[head] == '-':
+		t.Out.Buf = append(t.Out.Buf[:start], t.Out.Buf[head:]...)
+	}
+	return true
+}
+
+// errorOf returns the error that a step has answered as the client gets it. If that has waited, its stream and
+// its group were there before.
+func (r *streamRead) errorOf(t *saga.Tx, key, text []byte) reply.Error {
+	refusal := reply.Error(text)
+	if t.Call.Waited && r.group != nil {
+		refusal = stream.ErrKeyGone
+		if v, _ := reply.Parse(t.Ask(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
+			refusal = stream.ErrGroupGone
+		}
+	}
+	return refusal
+}
+
+// args returns the arguments of the steps that read a stream.
+func (r *streamRead) args(key, id []byte, count int64) [][]byte {
+	return append([][]byte{nil, key, id, num.AppendInt(nil, count)}, r.group...)
+}
+
+// wait makes the call wait for an entry. What it keeps is its own.
+func (r *streamRead) wait(t *saga.Tx) {
+	own := streamRead{count: r.count, group: cloneAll(r.group)}
+	if own.count == 0 {
+		own.count = blockedCount
+	}
+	again := r.resolve(t)
+	behind := make(map[string][]byte, len(r.keys))
+	for i, key := range r.keys {
+		if _, again := behind[string(key)]; !again {
+			behind[string(key)] = bytes.Clone(r.ids[i])
+		}
+	}
+	waitFor(t, r.keys, &saga.Blocked{
+		Waiter: &engine.Waiter{Kind: keyspace.Stream, Ends: r.group != nil, Serve: t.Find("~xserve"), Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
+			return own.args(key, behind[string(key)], own.count)
+		}},
+		Timeout: r.timeout, Args: again,
+	})
+}
+
+// resolve puts IDs in the place of newest, and returns the call's arguments with them, nil if there was none.
+func (r *streamRead) resolve(t *saga.Tx) (again [][]byte) {
+	var keys [][]byte
+	for i, id := range r.ids {
+		if string(id) == newest {
+			keys = append(keys, r.keys[i])
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	answers := r.lasts(t, keys)
+	again = cloneAll(t.Args)
+	r.ids = again[len(again)-len(r.ids):]
+	for i, id := range r.ids {
+		if string(id) == newest {
+			v, _ := reply.Parse(answers[0])
+			r.ids[i], answers = bytes.Clone(v.Bulk), answers[1:]
+		}
+	}
+	return again
+}
+
+func cloneAll(texts [][]byte) (own [][]byte) {
+	for _, text := range texts {
+		own = append(own, bytes.Clone(text))
+	}
+	return own
+}

@@ -1,0 +1,177 @@
+package programs
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/str"
+)
+
+var stringCommands = []saga.Command{
+	{Row: &lcsRow, Run: lcs, Shares: always},
+	{Row: &mgetRow, Plan: &saga.Plan{Steps: mget, Into: true}},
+	{Row: &msetRow, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
+	{Row: &msetnxRow, Run: msetnx},
+}
+
+var mgetRow = command.Row{
+	Name:       "mget",
+	Number:     138,
+	Group:      command.GroupString,
+	Since:      "1.0.0",
+	Summary:    "The values of several strings",
+	Complexity: "O(N), N the keys",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.Fast,
+	ACL:        command.CatString,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
+	},
+	Tips:  []string{"request_policy:multi_shard"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+	},
+}
+
+func mget(t *saga.Tx) []saga.Step {
+	get := t.Find("~get")
+	steps := t.Steps(len(t.Args) - 1)
+	for i := range steps {
+		s := &steps[i]
+		s.Cmd, s.Args, s.Key = get, t.Args[i:i+2], 1
+	}
+	t.Out.Array(len(steps))
+	return steps
+}
+
+var msetRow = command.Row{
+	Name:       "mset",
+	Number:     140,
+	Group:      command.GroupString,
+	Since:      "1.0.1",
+	Summary:    "Sets several strings at once",
+	Complexity: "O(N), N the keys",
+	Arity:      -3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatString,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+			{Name: "key", Type: command.ArgKey},
+			{Name: "value", Type: command.ArgString},
+		}},
+	},
+}
+
+func mset(t *saga.Tx) []saga.Step {
+	if len(t.Args)%2 == 0 {
+		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
+		return nil
+	}
+	return setAll(t)
+}
+
+// setAll returns the steps that set the pairs of keys and values that are the
+// arguments.
+func setAll(t *saga.Tx) []saga.Step {
+	set := t.Find("~set")
+	steps := t.Steps(len(t.Args) / 2)
+	for i := range steps {
+		s := &steps[i]
+		s.Cmd, s.Args, s.Key = set, t.Args[2*i:2*i+3], 1
+	}
+	return steps
+}
+
+var msetnxRow = command.Row{
+	Name:       "msetnx",
+	Number:     141,
+	Group:      command.GroupString,
+	Since:      "1.0.1",
+	Summary:    "Sets several strings if none of the keys is there",
+	Complexity: "O(N), N the keys",
+	Arity:      -3,
+	Flags:      command.Write | command.DenyOOM,
+	ACL:        command.CatString,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Insert, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
+	},
+	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_min"},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+			{Name: "key", Type: command.ArgKey},
+			{Name: "value", Type: command.ArgString},
+		}},
+	},
+}
+
+func msetnx(t *saga.Tx) {
+	if len(t.Args)%2 == 0 {
+		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
+		return
+	}
+	exists := t.Find("~exists")
+	steps := t.Steps(len(t.Args) / 2)
+	for i := range steps {
+		s := &steps[i]
+		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.Unasked, t.Args[2*i+1]}, 1
+	}
+	if t.Do(steps); saga.SumReplies(steps) > 0 {
+		t.Out.Int(0)
+		return
+	}
+	t.Finish(setAll(t))
+	t.Out.Int(1)
+}
+
+var lcsRow = command.Row{
+	Name:       "lcs",
+	Number:     121,
+	Group:      command.GroupString,
+	Since:      "7.0.0",
+	Summary:    "The longest common subsequence of two strings",
+	Complexity: "O(N*M), N and M the lengths of the two",
+	Arity:      -3,
+	Flags:      command.ReadOnly,
+	ACL:        command.CatString,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "key1", Type: command.ArgKey},
+		{Name: "key2", Type: command.ArgKey},
+		{Name: "len", Type: command.ArgPureToken, Token: "LEN", Optional: true},
+		{Name: "idx", Type: command.ArgPureToken, Token: "IDX", Optional: true},
+		{Name: "len", Type: command.ArgInteger, Token: "MINMATCHLEN", Optional: true},
+		{Name: "withmatchlen", Type: command.ArgPureToken, Token: "WITHMATCHLEN", Optional: true},
+	},
+}
+
+const errLCSType reply.Error = "ERR The specified keys must contain string values"
+
+// lcs compares the two strings here, so that no shard is kept busy.
+func lcs(t *saga.Tx) {
+	steps, text := t.Steps(2), t.Find("~text")
+	for i := range steps {
+		steps[i] = saga.Step{Cmd: text, Args: t.Args[i : i+2], Key: 1}
+	}
+	t.Do(steps)
+	a, _ := reply.Parse(steps[0].Reply)
+	b, _ := reply.Parse(steps[1].Reply)
+	if a.IsError() || b.IsError() {
+		t.Out.Error(errLCSType)
+		return
+	}
+	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
+		t.Way().Long(l.Work())
+		l.Write(t.Out)
+	}
+}

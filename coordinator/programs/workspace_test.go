@@ -1,0 +1,297 @@
+package programs
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/participant"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// courier carries a coordinator's orders to the participants of its node, and what shards say
+// back.
+type courier struct {
+	n            *localNode
+	c            *saga.Coordinator
+	participants *participant.Participants
+	answers      []*engine.Answer
+	kinds        []string // of the orders, as "run 2": with so many steps
+	reply        string
+}
+
+func (d *courier) Order(_ directory.Number, _ directory.Process, o *engine.Order) *engine.Answer {
+	kind, steps := map[engine.OrderKind]string{engine.OrderRun: "run", engine.OrderCommit: "commit", engine.OrderAbort: "abort"}[o.Kind], 0
+	if len(o.Prepare) > 0 {
+		kind = "prepare"
+	}
+	for _, w := range o.Work {
+		steps += len(w.Steps)
+	}
+	d.kinds = append(d.kinds, fmt.Sprint(kind, " ", steps))
+	return d.participants.Take(o)
+}
+
+// Self implements participant.Host: in tests all shards are at the first process.
+func (d *courier) Self() directory.Process { return 1 }
+
+// Do implements participant.Host.
+func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.Do(t) }
+
+// Prefetch implements participant.Host.
+func (d *courier) Prefetch(work []engine.Work) int { return len(work) }
+
+// Tell implements participant.Host.
+func (d *courier) Tell(a *engine.Answer) { d.Answer(a) }
+
+// Ask implements participant.Host.
+func (d *courier) Ask(directory.Process, *engine.Order) { panic("nobody is to be asked") }
+
+// Standing implements participant.Host.
+func (d *courier) Standing(directory.Process) participant.Standing { return participant.Up }
+
+// Heir implements participant.Host.
+func (d *courier) Heir(p directory.Process) (directory.Process, participant.Standing) {
+	return p, participant.Up
+}
+
+// Missing implements participant.Host.
+func (d *courier) Missing() bool { return false }
+
+// Log implements participant.Host.
+func (d *courier) Log() *changelog.Log { return nil }
+
+func (d *courier) Answer(a *engine.Answer) { d.answers = append(d.answers, a.Own()) }
+func (d *courier) Post(func())             { panic("nothing is to be posted") }
+func (d *courier) Blocked(*saga.Blocked)   { panic("nobody is to be blocked") }
+func (d *courier) Reply(out *reply.Writer, _ []func()) {
+	d.kinds = append(d.kinds, "reply")
+	d.reply = flat(out)
+}
+
+// byMessages runs a line as a saga whose scripts have workspaces, and returns its reply.
+func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
+	n.t.Helper()
+	d := &courier{n: n}
+	d.participants = participant.New(d, 0, saga.ProcessOf)
+	for i, h := range n.env.Shards {
+		h.Engine.Join(i, d)
+	}
+	if n.env.NewWorkspace == nil {
+		n.env.NewWorkspace = func() *engine.Engine {
+			return engine.New(engine.Options{
+				Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(n.env.Table, shard.Commands()), Effects: &localEffects{},
+			})
+		}
+	}
+	info, refusal := n.env.Table.Resolve(args)
+	if refusal != "" {
+		n.t.Fatal(refusal)
+	}
+	d.c = n.env.NewCoordinator(id, &saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
+	d.c.Start()
+	for len(d.answers) > 0 {
+		a := d.answers[0]
+		d.answers = d.answers[1:]
+		a.From = d.Self()
+		d.c.Answer(a)
+	}
+	if !d.c.Ended() {
+		n.t.Fatalf("%s has not ended", args)
+	}
+	for i, h := range n.env.Shards {
+		if h.Engine.Sagas() != 0 || h.Engine.AnyLocked() {
+			n.t.Fatalf("%s: something is left at shard %d", args, i)
+		}
+	}
+	return d
+}
+
+// prepares tells whether an order has asked to prepare what was done on a workspace.
+func prepares(order string) bool { return strings.HasPrefix(order, "prepare ") }
+
+func scriptOf(text string, words ...string) [][]byte {
+	args := [][]byte{[]byte("EVAL"), []byte(text)}
+	for _, w := range words {
+		args = append(args, []byte(w))
+	}
+	return args
+}
+
+// A script that only reads takes one round trip, one that writes two, however many
+// commands it calls.
+func TestWorkspaceRoundTrips(t *testing.T) {
+	n := newLocalNode(t, 8)
+	n.do("SET from 10")
+	for _, test := range []struct {
+		name, text string
+		kinds      []string
+	}{
+		{"reads", "return redis.call('GET', KEYS[1]) .. redis.call('EXISTS', KEYS[2], KEYS[3])", []string{"run 3", "reply", "commit 0"}},
+		{"writes", "for i = 1, 3 do redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) end return redis.call('GET', KEYS[2])", []string{
+			"run 3", "prepare 6", "commit 0", "reply",
+		}},
+		{"finds a key late", "redis.call('DECR', KEYS[1]) redis.call('INCR', 'to') return redis.call('INCR', 'late')", []string{
+			"run 3", "run 1", "prepare 3", "commit 0", "reply",
+		}},
+		{"does not listen", "local call = redis.call call('XADD', 's', '*', 'f', 'v') call('XADD', KEYS[3], '*', 'f', 'v') call('SET', 'x', '1')", []string{
+			"run 3", "prepare 3", "commit 0", "reply",
+		}},
+		{"listens later", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')", []string{
+			"run 3", "run 3", "commit 0", "reply",
+		}},
+		{"fails later", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
+			"run 3", "prepare 2", "abort 0", "run 1", "reply", "commit 0",
+		}},
+		{"removes what was added", "return redis.call('DEL', KEYS[3])", []string{"run 3", "run 1", "commit 0", "reply"}},
+		{"leaves it to chance", "return redis.call('SPOP', KEYS[3])", []string{"run 3", "run 1", "reply", "commit 0"}},
+		{"would write", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1", []string{"run 3", "reply", "commit 0"}},
+	} {
+		if test.name == "would write" {
+			n.do("DEL to")
+		}
+		if d := n.byMessages(7, scriptOf(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds, test.kinds) {
+			t.Errorf("%s: %q, and the reply %s", test.name, d.kinds, d.reply)
+		}
+	}
+	n.expect("GET from", "$1 6")
+}
+
+// What is too large for a workspace, or may end while the saga does, stays where it is.
+func TestNotInWorkspaces(t *testing.T) {
+	n := newLocalNode(t, 8)
+	n.do("SET large " + strings.Repeat("x", saga.MaxWorkspaceValue+1))
+	n.do("SET soon 1 PX 9999")
+	n.do("SET late 1 PX 10000")
+	for i, name := range []string{"large", "soon", "late"} {
+		d := n.byMessages(engine.SagaID(i+1), scriptOf("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
+		inWorkspace := slices.Contains(d.kinds, "prepare 1")
+		if want := name == "late"; inWorkspace != want {
+			t.Errorf("%s: %q", name, d.kinds)
+		}
+	}
+	d := n.byMessages(4, scriptOf("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much", strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
+	if last := d.kinds[len(d.kinds)-3]; last != "prepare 1" {
+		t.Errorf("much: %q", d.kinds)
+	}
+	n.expect("STRLEN much", fmt.Sprint(":", saga.MaxWorkspaceBytes/2*3))
+	for _, h := range n.env.Shards { // somebody's clock is ahead
+		h.Engine.KS.Advance(n.now + 1)
+	}
+	n.do("SET late 1 PX 10000")
+	for _, h := range n.env.Shards {
+		h.Engine.KS.Advance(n.now + 2)
+	}
+	if d := n.byMessages(5, scriptOf("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, prepares) {
+		t.Errorf("late, by another's clock: %q", d.kinds)
+	}
+	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
+	n.expect("GET soon", "$2 1y")
+}
+
+// templates are commands on the declared keys A, B and C and the numbers N.
+var templates = strings.Split(strings.TrimSpace(`
+SET A N|GET A|INCR A|INCRBY B N|APPEND A xN|SETRANGE A 3 y|GETRANGE A 0 2|GETDEL A|SETNX A N|STRLEN A
+DEL A|DEL A B|EXISTS A B C|EXPIRE A 1000|PEXPIRE A 90000|TTL A|PERSIST A|SET A N PX 50000|SET A N KEEPTTL|TYPE A
+LPUSH A N|RPUSH A N x|RPOP A|LLEN A|LRANGE A 0 -1|LSET A 0 N|LINSERT A BEFORE x y|LTRIM A 0 2|LMOVE A B LEFT RIGHT
+HSET A f N|HINCRBY A f N|HGET A f|HDEL A f|HLEN A|SADD A N|SREM A N|SCARD A|SISMEMBER A N|SMOVE A B N
+ZADD A N m|ZADD A N n|ZINCRBY A 1 m|ZRANGE A 0 -1|ZREM A m|ZSCORE A m|ZPOPMIN A|ZUNIONSTORE C 2 A B|SUNIONSTORE C A B
+MSET A N B N|MGET A B C|MSETNX A N B N|BITOP AND C A B|SETBIT A 9 1|RENAME A B|COPY A B|SINTERCARD 2 A B|OBJECT ENCODING A
+EXPIRE A 0|PEXPIRE A 5|SET A N PX 3|EXPIREAT A 1|NOSUCH A|INCR A B|SPOP A|LPUSH other N|GET other
+SET A N PXAT 9999999999999|PEXPIREAT A 9999999999999|XADD A * f N|XADD A N-1 f N|XLEN A|XDEL A N-1|SET U N|INCR U|GET U|LPUSH U N|DEL U A
+KEYS k*|DBSIZE|MGET A U|SUNIONSTORE U A B|XADD U * f N|SET large LARGE|APPEND large N|GETRANGE large 0 5`), "\n")
+
+// randomScript returns a script of random commands on declared keys, the large one, and U that are
+// not declared. It does not want the replies of some.
+func randomScript(rng *rand.Rand, keys []string) [][]byte {
+	var all []string
+	for _, line := range templates {
+		all = append(all, strings.Split(line, "|")...)
+	}
+	var text strings.Builder
+	for range 1 + rng.IntN(6) {
+		words := strings.Fields(all[rng.IntN(len(all))])
+		for i, w := range words {
+			switch {
+			case i > 0 && len(w) == 1 && w[0] >= 'A' && w[0] <= 'C':
+				words[i] = fmt.Sprintf("KEYS[%d]", 1+rng.IntN(len(keys)))
+			case w == "U":
+				words[i] = fmt.Sprintf("'u%d'", rng.IntN(3))
+			case w == "LARGE":
+				words[i] = fmt.Sprintf("string.rep('x', %d)", saga.MaxWorkspaceValue+1)
+			case i > 0 && strings.HasSuffix(w, "N") && len(w) <= 2:
+				words[i] = fmt.Sprintf("'%s%d'", w[:len(w)-1], rng.IntN(5))
+			default:
+				words[i] = "'" + w + "'"
+			}
+		}
+		if call := strings.Join(words, ","); rng.IntN(3) == 0 {
+			fmt.Fprintf(&text, "redis.call(%s) ", call) // which may end the script
+		} else {
+			fmt.Fprintf(&text, "r[#r+1] = redis.pcall(%s) ", call)
+		}
+	}
+	return scriptOf("local r = {} "+text.String()+"return r", append([]string{fmt.Sprint(len(keys))}, keys...)...)
+}
+
+// Scripts on workspaces, by messages, do what they do inline: replies, values, expiries and
+// events.
+func TestWorkspacesAreTheSame(t *testing.T) {
+	for _, shards := range []int{1, 4} { // some commands are others where all keys are in one
+		t.Run(fmt.Sprint(shards), func(t *testing.T) { compareWorkspaces(t, shards) })
+	}
+}
+
+func compareWorkspaces(t *testing.T, shards int) {
+	a, b := newLocalNode(t, shards), newLocalNode(t, shards)
+	rng := rand.New(rand.NewPCG(1, 2))
+	names := []string{"k1", "k2", "k3", "k4", "k5", "k6"}
+	inWorkspace := 0
+	for i := range 4000 {
+		keys := make([]string, 1+rng.IntN(3))
+		for j := range keys {
+			keys[j] = names[rng.IntN(len(names))]
+		}
+		args := randomScript(rng, keys)
+		a.events, b.events = nil, nil
+		d := a.byMessages(engine.SagaID(i+1), args)
+		if want := b.run(args); d.reply != want {
+			t.Fatalf("%d: %s\n got %s\nwant %s", i, args, d.reply, want)
+		}
+		if slices.ContainsFunc(d.kinds, prepares) {
+			inWorkspace++
+		}
+		if got, want := a.changes(), b.changes(); !slices.Equal(got, want) {
+			t.Fatalf("%d: %s\nevents %q\nwant   %q", i, args, got, want)
+		}
+		for _, k := range append(names, "other", "u0", "u1", "u2", "large") {
+			for _, look := range []string{"~image ", "PTTL "} {
+				if got, want := a.do(look+k), b.do(look+k); got != want {
+					t.Fatalf("%d: %s\n%s%s\n got %q\nwant %q", i, args, look, k, got, want)
+				}
+			}
+		}
+		a.now, b.now = a.now+int64(i%7), b.now+int64(i%7)
+	}
+	if inWorkspace < 1000 {
+		t.Errorf("only %d scripts have ended on their workspaces", inWorkspace)
+	}
+}
+
+// changes are the events of the last call, without those of looking at keys, which a
+// workspace does with all that are declared: that one is not there, or has come to its end.
+func (n *localNode) changes() []string {
+	all := slices.DeleteFunc(slices.Clone(n.events), func(e string) bool {
+		return strings.HasPrefix(e, "keymiss") || strings.HasPrefix(e, "expired")
+	})
+	slices.Sort(all)
+	return all
+}

@@ -1,0 +1,258 @@
+package programs
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/zset"
+)
+
+// zsetElement is an element of an outcome in the making. The member is a view
+// into a step's reply.
+type zsetElement struct {
+	member []byte
+	score  float64
+}
+
+// zsetAlgebra is ZUNION, ZINTER, ZDIFF, and their STORE and CARD forms.
+func zsetAlgebra(t *saga.Tx, q zsetQuery) {
+	if !q.parse(t) {
+		return
+	}
+	if q.op != zsetDiff {
+		q.sortInputs()
+	}
+	var elements []zsetElement
+	switch q.op {
+	case zsetUnion:
+		elements = q.union(t)
+	case zsetInter:
+		elements = q.inter(t)
+	case zsetDiff:
+		elements = q.diff(t)
+	}
+	if q.card {
+		n := int64(len(elements))
+		if q.limit > 0 {
+			n = min(n, q.limit)
+		}
+		t.Out.Int(n)
+		return
+	}
+	slices.SortFunc(elements, func(a, b zsetElement) int {
+		if c := cmp.Compare(a.score, b.score); c != 0 {
+			return c
+		}
+		return bytes.Compare(a.member, b.member)
+	})
+	if q.stores() {
+		storeZset(t, t.Args[1], t.Cmd.Name, elements)
+		return
+	}
+	writeZset(t.Out, elements, q.withScores)
+}
+
+// writeZset replies with elements; with scores a flat array in RESP2 and pairs
+// in RESP3.
+func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
+	pairs := withScores && out.Resp3()
+	n := len(elements)
+	if withScores && !pairs {
+		n *= 2
+	}
+	out.Array(n)
+	for i := range elements {
+		if pairs {
+			out.Array(2)
+		}
+		out.Bulk(elements[i].member)
+		if withScores {
+			out.Double(elements[i].score)
+		}
+	}
+}
+
+// storeZset makes key a sorted set of elements, which are in order and differ,
+// and replies with their number.
+func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
+	t.Out.Int(int64(len(elements)))
+	if t.Way().Long(len(elements)) {
+		storeZsetSlices(t, key, event, elements)
+		return
+	}
+	steps := t.Steps(1)
+	steps[0] = saga.Step{Cmd: t.Find("~zstore"), Args: zsetArgs(elements, zstoreName, key, []byte(event)), Key: 1}
+	t.Finish(steps)
+}
+
+// zsetArgs returns the words of a step that stores elements.
+func zsetArgs(elements []zsetElement, first ...[]byte) [][]byte {
+	args := append(make([][]byte, 0, len(first)+2*len(elements)), first...)
+	scores := make([]byte, 0, zset.ScoreBytes*len(elements))
+	for i := range elements {
+		from := len(scores)
+		scores = zset.AppendScore(scores, elements[i].score)
+		args = append(args, elements[i].member, scores[from:])
+	}
+	return args
+}
+
+// readAll brings the elements of all inputs.
+func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
+	size := 0
+	for i := range inputs {
+		size += int(inputs[i].size)
+	}
+	if t.Way().Long(size) {
+		readZsetSlices(t, inputs)
+		return
+	}
+	steps := t.Steps(len(inputs))[:0]
+	for i := range inputs {
+		in := &inputs[i]
+		if in.entries != nil {
+			continue
+		}
+		cmd, name := t.Find("~zentries"), zentriesName
+		if in.plain {
+			cmd, name = t.Find("smembers"), smembersName
+		}
+		steps = append(steps, saga.Step{Cmd: cmd, Args: [][]byte{name, in.key}, Key: 1})
+	}
+	if len(steps) == 0 {
+		return
+	}
+	t.Do(steps)
+	for i := range inputs {
+		if in := &inputs[i]; in.entries == nil {
+			in.entries, steps = steps[0].Reply, steps[1:]
+		}
+	}
+}
+
+// matched is called with the place of an element that an input has, and its score there.
+type matched func(in *zsetInput, at int, score float64)
+
+// match calls f for all of elements, which differ, that an input has: input by input.
+func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, f matched) {
+	long := t.Way().Long(len(elements))
+	var answers [][]byte
+	if !long {
+		answers = q.lookUp(t, inputs, elements)
+	}
+	var index elementIndex
+	for i := range inputs {
+		in := &inputs[i]
+		if in.entries == nil && long {
+			in.lookUpSlices(t, elements, f)
+			continue
+		}
+		if in.entries == nil {
+			in.eachScore(answers[0], 0, f)
+			answers = answers[1:]
+			continue
+		}
+		if index.buckets == nil {
+			index = newElementIndex(t, len(elements))
+			for at := range elements {
+				bucket, tag := index.find(elements, elements[at].member)
+				*bucket = tag<<offsetBits | uint64(at+1)
+			}
+		}
+		in.each(func(member []byte, score float64) {
+			if bucket, _ := index.find(elements, member); *bucket != 0 {
+				f(in, int(*bucket&(1<<offsetBits-1))-1, score)
+			}
+		})
+	}
+}
+
+// lookUp returns the replies of steps that ask those of inputs for all elements that are at their shards.
+func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElement) (replies [][]byte) {
+	steps := t.Steps(len(inputs))[:0]
+	for i := range inputs {
+		if inputs[i].entries != nil {
+			continue
+		}
+		steps = append(steps, inputs[i].lookUp(t, elements))
+	}
+	if len(steps) > 0 {
+		t.Do(steps)
+	}
+	for i := range steps {
+		replies = append(replies, steps[i].Reply)
+	}
+	return replies
+}
+
+// lookUp returns the step that asks for the scores of elements.
+func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
+	cmd, name := t.Find("~zscores"), zscoresName
+	if in.plain {
+		cmd, name = t.Find("smismember"), smismemberName
+	}
+	args := append(make([][]byte, 0, 2+len(elements)), name, in.key)
+	for i := range elements {
+		args = append(args, elements[i].member)
+	}
+	return saga.Step{Cmd: cmd, Args: args, Key: 1}
+}
+
+// appendElements appends the input's elements, weighted.
+func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
+	in.each(func(member []byte, score float64) {
+		dst = append(dst, zsetElement{member, in.weigh(score)})
+	})
+	return dst
+}
+
+func (in *zsetInput) weigh(score float64) float64 {
+	if score *= in.weight; math.IsNaN(score) {
+		return 0
+	}
+	return score
+}
+
+// each calls f with the elements that were brought.
+func (in *zsetInput) each(f func(member []byte, score float64)) {
+	r := set.Members(in.entries).Parse()
+	for r.Left > 0 {
+		member, _ := r.Next()
+		score := 1.0
+		if !in.plain {
+			text, _ := r.Next()
+			score = zset.ScoreOf(text)
+		}
+		f(member, score)
+	}
+}
+
+// eachScore calls f with what a step of lookUp has found for the elements from place first on.
+func (in *zsetInput) eachScore(b []byte, first int, f matched) {
+	head, rest := reply.Parse(b)
+	for at := range head.Len {
+		var v reply.Value
+		v, rest = reply.Parse(rest)
+		switch {
+		case in.plain && v.Int == 1:
+			f(in, first+at, 1)
+		case !in.plain && !v.Null():
+			f(in, first+at, zset.ScoreOf(v.Bulk))
+		}
+	}
+}
+
+// The names of steps as their own first argument.
+var (
+	zentriesName   = []byte("~zentries")
+	zscoresName    = []byte("~zscores")
+	zfewName       = []byte("~zfew")
+	zstoreName     = []byte("~zstore")
+	smembersName   = []byte("SMEMBERS")
+	smismemberName = []byte("SMISMEMBER")
+)

@@ -1,0 +1,34 @@
+package programs
+
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/zeebo/xxh3"
+)
+
+// elementIndex finds elements by their members: an open-addressed table of places in a list. It is seeded, so that no client
+// can choose members that all collide.
+type elementIndex struct {
+	buckets []uint64 // 0: free; else tag<<offsetBits | place + 1
+	mask    uint64
+	seed    uint64
+}
+
+// newElementIndex returns an index that has room for n elements.
+func newElementIndex(t *saga.Tx, n int) elementIndex {
+	buckets := bucketsOf(t, n)
+	return elementIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
+}
+
+// find returns the bucket of an element of the list, or the free one for it, and the member's tag.
+func (x *elementIndex) find(list []zsetElement, member []byte) (bucket *uint64, tag uint64) {
+	h := xxh3.HashSeed(member, x.seed)
+	tag = h >> offsetBits
+	for i := h & x.mask; ; i = (i + 1) & x.mask {
+		bucket = &x.buckets[i]
+		if *bucket == 0 || *bucket>>offsetBits == tag && bytes.Equal(list[*bucket&(1<<offsetBits-1)-1].member, member) {
+			return bucket, tag
+		}
+	}
+}

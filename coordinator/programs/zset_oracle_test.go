@@ -1,0 +1,368 @@
+package programs
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	osexec "os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// zsetOracle is a live redis-server on a unix socket.
+type zsetOracle struct {
+	t    *testing.T
+	conn net.Conn
+	r    *bufio.Reader
+}
+
+// startZsetOracle starts redis-server, or skips; TROUPE_REQUIRE_REDIS=1 turns
+// the skip into a failure.
+func startZsetOracle(t *testing.T) *zsetOracle {
+	t.Helper()
+	bin, err := osexec.LookPath("redis-server")
+	if err != nil {
+		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
+			t.Fatal("redis-server is required and not installed")
+		}
+		t.Skip("redis-server is not installed")
+	}
+	dir, err := os.MkdirTemp("", "troupe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sock := filepath.Join(dir, "s")
+	cmd := osexec.Command(bin, "--port", "0", "--unixsocket", sock, "--dir", dir, "--save", "", "--appendonly", "no")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		_ = os.RemoveAll(dir)
+	})
+	for range 200 {
+		if conn, err := net.Dial("unix", sock); err == nil {
+			t.Cleanup(func() { _ = conn.Close() })
+			return &zsetOracle{t: t, conn: conn, r: bufio.NewReader(conn)}
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	t.Fatal("redis-server did not open its socket")
+	return nil
+}
+
+func (o *zsetOracle) raw(words ...string) []byte {
+	o.t.Helper()
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "*%d\r\n", len(words))
+	for _, w := range words {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	}
+	if _, err := o.conn.Write(b.Bytes()); err != nil {
+		o.t.Fatal(err)
+	}
+	return o.read(nil)
+}
+
+// read appends the bytes of one whole reply to dst.
+func (o *zsetOracle) read(dst []byte) []byte {
+	line, err := o.r.ReadBytes('\n')
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	dst = append(dst, line...)
+	n, _ := strconv.Atoi(strings.TrimSpace(string(line[1:])))
+	switch line[0] {
+	case '$':
+		if n >= 0 {
+			body := make([]byte, n+2)
+			if _, err := io.ReadFull(o.r, body); err != nil {
+				o.t.Fatal(err)
+			}
+			dst = append(dst, body...)
+		}
+	case '%':
+		n *= 2
+		fallthrough
+	case '*', '~':
+		for range n {
+			dst = o.read(dst)
+		}
+	}
+	return dst
+}
+
+// zsetGrammar writes random sorted set commands, most of them sensible.
+type zsetGrammar struct{ *rand.Rand }
+
+func pick[T any](g *zsetGrammar, from ...T) T { return from[g.IntN(len(from))] }
+
+func (g *zsetGrammar) key() string { return pick(g, "a", "a", "b", "b", "c", "missing") }
+
+// input may be of another type.
+func (g *zsetGrammar) input() string {
+	if g.IntN(12) == 0 {
+		return pick(g, "text", "set", "ints")
+	}
+	return pick(g, "a", "b", "c", "l", "missing")
+}
+
+func (g *zsetGrammar) score() string {
+	if g.IntN(3) > 0 {
+		return strconv.Itoa(g.IntN(9) - 3)
+	}
+	return pick(g, "0", "-0", "1.5", "-2.25", "0.1", "inf", "-inf", "+inf", "1e17", "-1e18", "4611686018427387904",
+		"9223372036854775807", "4503599627370497", "1e300", "5e-324", "0x10", ".5", "3.", "nan", "x", "", " 1", "1e400")
+}
+
+func (g *zsetGrammar) member() string {
+	if g.IntN(40) == 0 {
+		return strings.Repeat("m", 60+g.IntN(10))
+	}
+	return pick(g, "x", "y", "z", "", "12", "-7", "007", "9223372036854775807", "a\x00b", "\xff", "m1", "m2", "m3", "m4", "m5", "m6")
+}
+
+func (g *zsetGrammar) bound() string {
+	return pick(g, "", "(") + pick(g, g.score(), g.score(), g.score(), "-inf", "+inf", "1e400", "1\x00z", " 2", "infinity", "1_0", "0x1p1")
+}
+
+func (g *zsetGrammar) lexBound() string {
+	return pick(g, "-", "+", "["+g.member(), "["+g.member(), "("+g.member(), "("+g.member(), "", "x", "+x", "-\x00")
+}
+
+func (g *zsetGrammar) int() string {
+	if g.IntN(12) == 0 {
+		return pick(g, "9223372036854775807", "-9223372036854775808", "9223372036854775808", "x", "", "1.0", "-9223372036854775807")
+	}
+	return strconv.Itoa(g.IntN(16) - 6)
+}
+
+func (g *zsetGrammar) maybe(words ...string) []string {
+	if g.IntN(2) == 0 {
+		return nil
+	}
+	return words
+}
+
+func cat(parts ...[]string) (words []string) {
+	for _, p := range parts {
+		words = append(words, p...)
+	}
+	return words
+}
+
+func (g *zsetGrammar) pairs() (words []string) {
+	for range 1 + g.IntN(3)*g.IntN(2) {
+		words = append(words, g.score(), g.member())
+	}
+	return words
+}
+
+func (g *zsetGrammar) members() (words []string) {
+	for range 1 + g.IntN(4) {
+		words = append(words, g.member())
+	}
+	return words
+}
+
+func (g *zsetGrammar) addOptions() (words []string) {
+	for g.IntN(3) == 0 {
+		words = append(words, pick(g, "NX", "xx", "GT", "LT", "CH", "incr"))
+	}
+	return words
+}
+
+func (g *zsetGrammar) write() []string {
+	switch g.IntN(16) {
+	case 0, 1, 2, 3, 4, 5:
+		return cat([]string{"ZADD", g.key()}, g.addOptions(), g.pairs())
+	case 6:
+		return []string{"ZADD", "l", "0", g.member()}
+	case 7:
+		return []string{"ZINCRBY", g.key(), g.score(), g.member()}
+	case 8:
+		return cat([]string{"ZREM", g.key()}, g.members())
+	case 9:
+		return []string{"ZREMRANGEBYRANK", g.key(), g.int(), g.int()}
+	case 10:
+		return []string{"ZREMRANGEBYSCORE", g.key(), g.bound(), g.bound()}
+	case 11:
+		return []string{"ZREMRANGEBYLEX", "l", g.lexBound(), g.lexBound()}
+	case 12:
+		return cat([]string{pick(g, "ZPOPMIN", "ZPOPMAX"), g.key()}, g.maybe(g.int()))
+	case 13:
+		return g.pop()
+	case 14:
+		return cat([]string{"ZRANGESTORE", g.key()}, g.selection())
+	}
+	return cat([]string{pick(g, "ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"), g.key()}, g.algebra())
+}
+
+func (g *zsetGrammar) pop() []string {
+	words := []string{"ZMPOP", "2", g.input(), g.input(), pick(g, "MIN", "MAX", "MID")}
+	if g.IntN(8) == 0 {
+		words[1] = g.int()
+	}
+	return cat(words, g.maybe("COUNT", g.int()))
+}
+
+// selection is what follows ZRANGE, or ZRANGESTORE and its destination.
+func (g *zsetGrammar) selection() []string {
+	limit := g.maybe("LIMIT", g.int(), g.int())
+	rev := g.maybe("REV")
+	switch g.IntN(3) {
+	case 0:
+		return cat([]string{g.input(), g.int(), g.int()}, rev, g.maybe(pick(g, "WITHSCORES", "LIMIT", "BYSCORE")))
+	case 1:
+		return cat([]string{g.input(), g.bound(), g.bound(), "BYSCORE"}, limit, rev)
+	}
+	return cat([]string{"l", g.lexBound(), g.lexBound()}, rev, []string{"BYLEX"}, limit)
+}
+
+// algebra is numkeys and all that follows it.
+func (g *zsetGrammar) algebra() []string {
+	n := 1 + g.IntN(3)
+	words := []string{strconv.Itoa(n)}
+	if g.IntN(12) == 0 {
+		words[0] = g.int()
+	}
+	for range n {
+		words = append(words, g.input())
+	}
+	switch g.IntN(4) {
+	case 0:
+		words = append(words, "WEIGHTS")
+		for range n {
+			words = append(words, g.score())
+		}
+	case 1:
+		words = append(words, "AGGREGATE", pick(g, "SUM", "min", "MAX", "AVG"))
+	}
+	return words
+}
+
+func (g *zsetGrammar) query() []string {
+	with := g.maybe("WITHSCORES")
+	limit := g.maybe("LIMIT", g.int(), g.int())
+	switch g.IntN(14) {
+	case 0:
+		return cat([]string{"ZRANGE"}, g.selection(), g.maybe(pick(g, "WITHSCORES", "junk")))
+	case 1:
+		return cat([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, with)
+	case 2:
+		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, with, limit)
+	case 3:
+		return cat([]string{pick(g, "ZRANGEBYLEX", "ZREVRANGEBYLEX"), "l", g.lexBound(), g.lexBound()}, limit)
+	case 4:
+		return []string{"ZCOUNT", g.input(), g.bound(), g.bound()}
+	case 5:
+		return []string{"ZLEXCOUNT", "l", g.lexBound(), g.lexBound()}
+	case 6:
+		return []string{pick(g, "ZRANK", "ZREVRANK", "ZSCORE"), g.input(), g.member()}
+	case 7:
+		return cat([]string{"ZMSCORE", g.input()}, g.members())
+	case 8:
+		return []string{"ZCARD", g.input()}
+	case 9:
+		return cat([]string{"ZRANDMEMBER", g.key(), "1000"}, with)
+	case 10:
+		return cat([]string{"ZINTERCARD"}, g.algebra(), g.maybe("LIMIT", g.int()))
+	}
+	return cat([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), with)
+}
+
+// scan walks; only a small sorted set has an order that is known.
+func (g *zsetGrammar) scan(encoding string) []string {
+	words := []string{"ZSCAN", "a", pick(g, "0", "0", "", "x", "-1", "18446744073709551616")}
+	if encoding == "skiplist" {
+		words[1] = pick(g, "text", "absent")
+	}
+	for g.IntN(2) == 0 {
+		words = append(words, pick(g, "MATCH", "COUNT", "junk"), pick(g, "m*", "*", "1", "0", "x", "[xyz]"))
+	}
+	return words
+}
+
+func (g *zsetGrammar) command() []string {
+	if g.IntN(2) == 0 {
+		return g.write()
+	}
+	return g.query()
+}
+
+// unsignedZero takes the sign off negative zeros: ZRANGESTORE in Redis drops it
+// or not, by which form the outcome had when that element was added. Which zero
+// a score is otherwise, zset's own tests say.
+func unsignedZero(b []byte) string {
+	return strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n").Replace(string(b))
+}
+
+// TestZsetAgainstRedis runs the same random commands here and in redis-server
+// and compares every reply to the byte, in both protocols and at limits that
+// make sorted sets change their encoding often.
+func TestZsetAgainstRedis(t *testing.T) {
+	o := startZsetOracle(t)
+	for seed := range uint64(12) {
+		proto := 2 + int(seed%2)
+		o.raw("HELLO", strconv.Itoa(proto))
+		o.raw("FLUSHALL")
+		n := newZsetNode(t, 4)
+		n.proto = uint8(proto)
+		n.config.ZSetMaxEntries = 4 + int(seed)
+		o.raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
+		g := &zsetGrammar{Rand: rand.New(rand.NewPCG(seed, 1))}
+		both := func(words ...string) {
+			want, got := o.raw(words...), n.raw(words...)
+			if unsignedZero(got) != unsignedZero(want) {
+				t.Fatalf("seed %d: %q\n got %q\nwant %q", seed, words, got, want)
+			}
+		}
+		both("SET", "text", "x")
+		if n.env.Table.Lookup([]byte("sadd")) != nil {
+			both("SADD", "set", "x", "y", "m1", "12")
+			both("SADD", "ints", "12", "-7", "5")
+		}
+		for range 1000 {
+			words := g.command()
+			both(words...)
+			both(g.scan(n.encoding("a"))...)
+			both("ZRANGE", words[1], "0", "-1", "WITHSCORES")
+			if want, got := encodingOf(o, words[1]), n.encoding(words[1]); got != want {
+				t.Fatalf("seed %d: after %q %s is a %q, want %q", seed, words, words[1], got, want)
+			}
+		}
+	}
+}
+
+func encodingOf(o *zsetOracle, key string) string {
+	text := string(o.raw("OBJECT", "ENCODING", key))
+	if text[0] == '$' && text[1] != '-' {
+		return strings.Split(text, "\r\n")[1]
+	}
+	return ""
+}
+
+func (n *zsetNode) encoding(key string) string {
+	ks := n.env.Shards[n.env.ShardOf([]byte(key))].Engine.KS
+	var k keyspace.Key
+	ks.KeyInSlot(&k, 0, slot.Of([]byte(key)), []byte(key))
+	r := ks.Peek(&k)
+	switch {
+	case r == 0:
+		return ""
+	case ks.Kind(r) == keyspace.String:
+		return "embstr"
+	}
+	return ks.Encoding(r)
+}

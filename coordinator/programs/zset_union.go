@@ -1,0 +1,90 @@
+package programs
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+var zunionRow = command.Row{
+	Name:       "zunion",
+	Number:     264,
+	Group:      command.GroupSortedSet,
+	Since:      "6.2.0",
+	Summary:    "The members that any of the sorted sets has, with combined scores",
+	Complexity: "O(N)+O(M*log(M)), N the members of all sets and M those of the outcome",
+	Arity:      -3,
+	Flags:      command.ReadOnly | command.MovableKeys,
+	ACL:        command.CatSortedSet,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "numkeys", Type: command.ArgInteger},
+		{Name: "key", Type: command.ArgKey, Multiple: true},
+		{Name: "weight", Type: command.ArgInteger, Token: "WEIGHTS", Optional: true, Multiple: true},
+		{Name: "aggregate", Type: command.ArgOneOf, Token: "AGGREGATE", Optional: true, Args: []command.Arg{
+			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
+			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
+			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+		}},
+		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
+	},
+}
+
+var zunionstoreRow = command.Row{
+	Name:       "zunionstore",
+	Number:     265,
+	Group:      command.GroupSortedSet,
+	Since:      "2.0.0",
+	Summary:    "ZUNION, stored in a key",
+	Complexity: "O(N)+O(M*log(M)), N the members of all sets and M those of the outcome",
+	Arity:      -4,
+	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:        command.CatSortedSet,
+	Keys: []command.KeySpec{
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "destination", Type: command.ArgKey},
+		{Name: "numkeys", Type: command.ArgInteger},
+		{Name: "key", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+		{Name: "weight", Type: command.ArgInteger, Token: "WEIGHTS", Optional: true, Multiple: true},
+		{Name: "aggregate", Type: command.ArgOneOf, Token: "AGGREGATE", Optional: true, Args: []command.Arg{
+			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
+			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
+			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+		}},
+	},
+}
+
+func zunion(t *saga.Tx)      { zsetAlgebra(t, zsetQuery{op: zsetUnion, numkeysAt: 1}) }
+func zunionstore(t *saga.Tx) { zsetAlgebra(t, zsetQuery{op: zsetUnion, numkeysAt: 2}) }
+
+// union reads all inputs. Scores of one member are aggregated in the order of the
+// inputs: sums of doubles depend on it.
+func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
+	q.readAll(t, q.inputs)
+	total := 0
+	for i := range q.inputs {
+		total += int(q.inputs[i].size)
+	}
+	merged := make([]zsetElement, 0, total)
+	index := newElementIndex(t, total)
+	for i := range q.inputs {
+		in := &q.inputs[i]
+		in.each(func(member []byte, score float64) {
+			score = in.weigh(score)
+			if bucket, tag := index.find(merged, member); *bucket == 0 {
+				merged = append(merged, zsetElement{member, score})
+				*bucket = tag<<offsetBits | uint64(len(merged))
+			} else {
+				e := &merged[*bucket&(1<<offsetBits-1)-1]
+				e.score = q.aggregate(e.score, score)
+			}
+		})
+	}
+	return merged
+}

@@ -1,0 +1,67 @@
+package saga
+
+// Slices bound for how long a command on large values keeps others waiting. It leaves the event loop and goes by
+// messages, with locks on its own keys only, and each of its steps is short: a step reads, looks up or stores a slice.
+type Slices struct {
+	// Most is how many elements a program may handle on an event loop, or while it owns its shards. That takes some
+	// milliseconds.
+	Most int
+	// Slice is how many elements a step handles if there are more. That takes about a millisecond.
+	Slice int
+}
+
+// UsualSlices is what nodes have. Tests have less, so that small values are handled in slices, too.
+var UsualSlices = Slices{Most: 1 << 14, Slice: 1 << 12}
+
+// Way tells a program how it is being run. The result of a program is the same either way, but the best choice of steps is not.
+type Way struct{ t *Tx }
+
+// Way returns how the program is being run.
+func (t *Tx) Way() Way { return Way{t} }
+
+// ByMessages tells whether the saga runs by messages, not inline.
+func (w Way) ByMessages() bool {
+	_, ok := w.t.exec.(*run)
+	return ok
+}
+
+// Mixed tells whether the nodes are of several versions, so that some may not know the newer steps.
+func (w Way) Mixed() bool { return w.t.env.directory().Mixed }
+
+// Travels tells whether steps may run at other nodes, and these know the steps that save round trips.
+func (w Way) Travels() bool { return w.ByMessages() && !w.Mixed() }
+
+// Scripted tells whether a script has called the command.
+func (w Way) Scripted() bool { return w.t.scripted }
+
+// LeaveLoop returns only if no event loop waits for the program. Otherwise the program is undone, and runs again as an actor.
+func (w Way) LeaveLoop() {
+	if w.t.exec.hurried() {
+		panic(escalate{})
+	}
+}
+
+// LeaveGroup returns only if the program is in no group. Otherwise it is stopped, and runs again by itself.
+func (w Way) LeaveGroup() {
+	if r, ok := w.t.exec.(*run); ok && r.abreast {
+		panic(escalate{})
+	}
+}
+
+// Long tells whether the program is to handle n elements in slices. With so many it leaves its event loop and its group first.
+func (w Way) Long(n int) bool {
+	if n <= w.t.env.Slices.Most {
+		return false
+	}
+	w.LeaveLoop()
+	w.LeaveGroup()
+	return !w.Mixed()
+}
+
+// WokenFirst puts the key that has woken a blocked call before keys, as the call is to be served from that one.
+func (w Way) WokenFirst(keys [][]byte) [][]byte {
+	if h := w.t.handed; h != nil && h.DB == w.t.DB {
+		return append([][]byte{h.Key}, keys...)
+	}
+	return keys
+}

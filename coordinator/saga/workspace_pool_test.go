@@ -1,0 +1,48 @@
+package saga
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+func workspaceEnv() *Env {
+	env := &Env{spares: spares{workspaces: make(chan *workspace, keptWorkspaces)}}
+	env.Config.Store(engine.DefaultConfig())
+	env.NewWorkspace = func() *engine.Engine { return engine.New(engine.Options{Slots: slot.Count}) }
+	return env
+}
+
+// A node keeps few workspaces, and none that a defect has left in the middle of a command.
+func TestKeptWorkspaces(t *testing.T) {
+	env := workspaceEnv()
+	var open []*workspace
+	for range keptWorkspaces + 3 {
+		open = append(open, env.openWorkspace(enginetest.StartTime))
+	}
+	open[0].inside = true
+	for _, d := range open {
+		env.closeWorkspace(d)
+	}
+	if kept := len(env.workspaces); kept != keptWorkspaces {
+		t.Errorf("%d workspaces are kept", kept)
+	}
+	for len(env.workspaces) > 0 {
+		if d := <-env.workspaces; d == open[0] {
+			t.Error("one is kept that was left in the middle")
+		}
+	}
+}
+
+// A workspace of before the clock was set back is not used any more.
+func TestWorkspacesFollowTheClock(t *testing.T) {
+	env := workspaceEnv()
+	d := env.openWorkspace(enginetest.StartTime)
+	d.engine.KS.Advance(enginetest.StartTime + workspaceMargin)
+	env.closeWorkspace(d)
+	if again := env.openWorkspace(enginetest.StartTime); again == d {
+		t.Error("it is used")
+	}
+}
