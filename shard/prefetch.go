@@ -27,7 +27,7 @@ type Prefetcher struct {
 type lookup struct {
 	h     *Handle
 	key   keyspace.Key
-	found bool // the table has a record where the key would be
+	found bool // Fetch owns the shard, and the key may be there
 }
 
 // Add adds a key, without a copy of its name. With MaxPrefetch keys it does nothing.
@@ -51,7 +51,13 @@ func (a *Prefetcher) Fetch() {
 			if c := &list[i]; a.own(c.h) {
 				ks := c.h.Engine.KS
 				ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
-				c.found = ks.PrefetchGroup(&c.key)
+				c.key.PrefetchTable(ks)
+				c.found = true
+			}
+		}
+		for i := range list {
+			if c := &list[i]; c.found {
+				c.found = c.h.Engine.KS.PrefetchGroup(&c.key)
 			}
 		}
 		for i := range list {

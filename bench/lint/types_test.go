@@ -50,7 +50,7 @@ var largeTypes = map[string]size{
 	"shard/data/ranktree.Tree":      {4, 31},
 	"shard/engine.Engine":           {16, 101},
 	"shard/keyspace.Keyspace":       {25, 109},
-	"shard/locks.Table":             {15, 35},
+	"shard/locks.Table":             {13, 31},
 	"shard/replica.Replica":         {25, 38},
 	"shard/wal.Log":                 {19, 22},
 }

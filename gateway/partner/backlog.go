@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/troupedb/troupe/shard/changelog"
@@ -13,8 +14,8 @@ import (
 // maxBacklog is how many bytes of the log are kept for partners that are away. One that has missed more is filled anew.
 const maxBacklog = 64 << 20
 
-// backlogChunk is how much memory for that is allocated at once.
-const backlogChunk = 1 << 20
+// backlogChunk is how much memory for that is allocated at once, and spareChunks how many of those wait to be used again.
+const backlogChunk, spareChunks = 1 << 20, 2
 
 // backlog is the end of this node's log, for partners whose link has broken.
 type backlog struct {
@@ -23,6 +24,8 @@ type backlog struct {
 	pieces []piece           // without gaps
 	from   uint64            // position at which the first piece begins
 	bytes  int
+	spare  [][]byte // memory of pieces that were dropped
+	shared uint64   // since has given out the records up to this position, whose memory must not change
 }
 
 // piece is whole records. Its memory does not change, but more is appended to that of the last one.
@@ -48,7 +51,7 @@ func (b *backlog) take(r *changelog.Reader, records []byte, end uint64) {
 	defer b.mu.Unlock()
 	last := len(b.pieces) - 1
 	if last < 0 || cap(b.pieces[last].records)-len(b.pieces[last].records) < len(records) {
-		b.pieces = append(b.pieces, piece{records: make([]byte, 0, max(backlogChunk, len(records)))})
+		b.pieces = append(b.pieces, piece{records: b.room(len(records))})
 		last++
 	}
 	p := &b.pieces[last]
@@ -58,8 +61,22 @@ func (b *backlog) take(r *changelog.Reader, records []byte, end uint64) {
 	}
 }
 
+// room returns memory for at least n bytes. The caller holds the mutex.
+func (b *backlog) room(n int) []byte {
+	last := len(b.spare) - 1
+	if last < 0 || n > backlogChunk {
+		return make([]byte, 0, max(backlogChunk, n))
+	}
+	room := b.spare[last]
+	b.spare = slices.Delete(b.spare, last, last+1)
+	return room
+}
+
 // drop forgets the oldest piece. The caller holds the mutex.
 func (b *backlog) drop() {
+	if old := b.pieces[0].records; b.from >= b.shared && cap(old) == backlogChunk && len(b.spare) < spareChunks {
+		b.spare = append(b.spare, old[:0])
+	}
 	b.from, b.bytes = b.pieces[0].end, b.bytes-len(b.pieces[0].records)
 	b.pieces[0] = piece{}
 	b.pieces = b.pieces[1:]
@@ -86,6 +103,7 @@ func (b *backlog) since(position uint64) (list []piece, ok bool) {
 			p.records = p.records[position-start:]
 		}
 		if p.end > position {
+			b.shared = p.end
 			list = append(list, piece{p.records[:len(p.records):len(p.records)], p.end})
 		}
 	}

@@ -76,9 +76,13 @@ func (l *Log) Last() uint64 { return l.last.Load() }
 func (l *Log) Safe() uint64 { return l.safe.Load() }
 
 // append appends a record of changes and returns its position. It numbers the parts, and then clears them.
-func (l *Log) append(parts []Part) uint64 { return l.write(Changes, nil, parts) }
+func (l *Log) append(parts []Part) uint64 {
+	at := l.write(Changes, nil, parts)
+	clear(parts) // whose operations may be large
+	return at
+}
 
-// write is append for any kind of record. head is what is between the kind and the parts.
+// write appends any kind of record. head is what is between the kind and the parts.
 func (l *Log) write(kind Kind, head []byte, parts []Part) uint64 {
 	size := headBytes + len(head)
 	for i := range parts {
@@ -106,7 +110,6 @@ func (l *Log) write(kind Kind, head []byte, parts []Part) uint64 {
 	}
 	binary.LittleEndian.PutUint32(b[from:], uint32(len(b)-from-4))
 	l.chunk = b
-	clear(parts) // whose operations may be large
 	end := l.last.Load() + uint64(len(b)-from)
 	l.last.Store(end)
 	return end

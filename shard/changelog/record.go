@@ -3,6 +3,7 @@ package changelog
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -138,8 +139,8 @@ func (r *Record) parseSaga(ofOther bool) bool {
 
 // Parts calls f with each part of the record. It is valid during the call.
 func (r *Record) Parts(f func(p *Part) error) error {
+	var p Part
 	for rest := r.parts; len(rest) > 0; {
-		var p Part
 		var ok bool
 		if rest, ok = p.parse(rest); !ok {
 			return errRecord
@@ -149,6 +150,21 @@ func (r *Record) Parts(f func(p *Part) error) error {
 		}
 	}
 	return nil
+}
+
+// OwnParts returns the record's parts in memory of their own.
+func (r *Record) OwnParts() ([]Part, error) {
+	var few [32]Part
+	parts := few[:0]
+	for rest := slices.Clone(r.parts); len(rest) > 0; {
+		var p Part
+		var ok bool
+		if rest, ok = p.parse(rest); !ok {
+			return nil, errRecord
+		}
+		parts = append(parts, p)
+	}
+	return append([]Part(nil), parts...), nil
 }
 
 func (p *Part) parse(b []byte) (rest []byte, ok bool) {

@@ -22,13 +22,21 @@ type Saga struct {
 
 // sagas has the running sagas that have changed something on this node, or are prepared.
 type sagas struct {
-	mu   sync.Mutex
-	live map[Saga]*changed
+	mu    sync.Mutex
+	live  map[Saga]*changed
+	spare []*changed
 }
+
+// The memory of maxSpare sagas is used again, if it is at most keptBytes each.
+const (
+	maxSpare  = 16
+	keptBytes = 64 << 10
+)
 
 // changed has the changes of a saga.
 type changed struct {
 	parts    []Part // in the order of the changes
+	ops      []byte // memory for their operations
 	at       uint64 // position of the record by which they count, 0: there is none yet
 	open     int    // shards that it has changed and on which it has not ended
 	prepared uint64 // position of its Prepared, 0: there is none
@@ -41,16 +49,42 @@ func (s *sagas) of(id Saga) *changed {
 		if s.live == nil {
 			s.live = map[Saga]*changed{}
 		}
-		c = &changed{}
+		c = reuse(&s.spare)
 		s.live[id] = c
 	}
 	return c
 }
 
-// drop forgets a saga that has ended everywhere.
-func (s *sagas) drop(id Saga) {
-	if c := s.live[id]; c != nil && c.open == 0 && c.prepared == 0 {
-		delete(s.live, id)
+// reuse takes the last of a list of spare values, or returns a new one.
+func reuse[T any](spare *[]*T) *T {
+	last := len(*spare) - 1
+	if last < 0 {
+		return new(T)
+	}
+	v := (*spare)[last]
+	(*spare)[last], *spare = nil, (*spare)[:last]
+	return v
+}
+
+// keep returns a copy of operations.
+func (c *changed) keep(ops []byte) []byte {
+	from := len(c.ops)
+	if from+len(ops) > keptBytes {
+		return slices.Clone(ops)
+	}
+	c.ops = append(c.ops, ops...)
+	return c.ops[from:]
+}
+
+// drop forgets a saga if it has ended everywhere.
+func (s *sagas) drop(id Saga, c *changed) {
+	if c.open > 0 || c.prepared != 0 {
+		return
+	}
+	if delete(s.live, id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= keptBytes {
+		clear(c.parts[:cap(c.parts)])
+		*c = changed{parts: c.parts[:0], ops: c.ops[:0]}
+		s.spare = append(s.spare, c)
 	}
 }
 
@@ -62,7 +96,7 @@ func (l *Log) add(id Saga, p Part, first bool) {
 	if first {
 		c.open++
 	}
-	p.Operations = slices.Clone(p.Operations)
+	p.Operations = c.keep(p.Operations)
 	c.parts = append(c.parts, p)
 }
 
@@ -79,8 +113,9 @@ func (l *Log) end(id Saga, shard int, commit bool) (at uint64) {
 		c.parts = slices.DeleteFunc(c.parts, func(p Part) bool { return p.Shard == shard })
 	}
 	c.open--
-	l.sagas.drop(id)
-	return c.at
+	at = c.at
+	l.sagas.drop(id, c)
+	return at
 }
 
 // count appends the record by which a saga's changes count.
@@ -90,7 +125,7 @@ func (l *Log) count(id Saga, c *changed) {
 	} else {
 		c.at = l.writeSaga(Committed, id, nil, c.parts)
 	}
-	c.parts = nil
+	c.parts = c.parts[:0]
 }
 
 // Prepare records that a saga is prepared, with its changes on this node. It must not change anything after that.
@@ -100,7 +135,7 @@ func (l *Log) Prepare(id Saga, about []byte) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	c := l.sagas.of(id)
-	c.prepared = l.writeSaga(Prepared, id, about, slices.Clone(c.parts))
+	c.prepared = l.writeSaga(Prepared, id, about, c.parts)
 	for i := range c.parts {
 		c.parts[i].Operations = nil
 	}
@@ -120,10 +155,10 @@ func (l *Log) Conclude(id Saga, commit bool) {
 		l.count(id, c)
 	} else {
 		l.writeSaga(Aborted, id, nil, nil)
-		c.parts = nil
+		c.parts = c.parts[:0]
 	}
 	c.prepared = 0
-	l.sagas.drop(id)
+	l.sagas.drop(id, c)
 }
 
 // Remind records again that a saga has committed, as the record of that may be removed.
@@ -167,23 +202,32 @@ func (l *Log) writeSaga(kind Kind, id Saga, about []byte, parts []Part) uint64 {
 	return l.write(kind, append(head, about...), parts)
 }
 
-// Begin attributes changes to a saga, until end is called.
-func (s *Shard) Begin(id Saga) (end func()) {
-	whole := s.touched.whole
-	s.Observer, s.touched.whole = s.theirs, false
-	return func() {
-		k := s.sagas[id]
-		first := k == nil
-		if first {
-			k = &touched{}
-		}
-		k.locate(s.theirs)
-		k.whole = k.whole || s.touched.whole
-		s.Observer, s.touched.whole = s.own, whole
-		if ops := s.theirs.Cut(); len(ops) > 0 {
-			s.sagas[id] = k
-			s.log.add(id, s.part(ops), first)
-		}
+// Begin attributes the changes from now on to the saga that End names.
+func (s *Shard) Begin() {
+	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
+}
+
+// End gives a saga the changes since Begin.
+func (s *Shard) End(id Saga) {
+	k := s.sagas[id]
+	first := k == nil
+	if first {
+		k = reuse(&s.spare)
+	}
+	k.locate(s.theirs)
+	k.whole = k.whole || s.touched.whole
+	s.Observer, s.touched.whole = s.own, s.ownWhole
+	if ops := s.theirs.Cut(); len(ops) > 0 {
+		s.sagas[id] = k
+		s.log.add(id, s.part(ops), first)
+	} else if first {
+		s.retire(k)
+	}
+}
+
+func (s *Shard) retire(k *touched) {
+	if k.clear(); len(s.spare) < maxSpare {
+		s.spare = append(s.spare, k)
 	}
 }
 
@@ -192,6 +236,7 @@ func (s *Shard) Commit(id Saga) {
 	if k := s.sagas[id]; k != nil {
 		delete(s.sagas, id)
 		s.changed(k, s.log.end(id, s.number, true))
+		s.retire(k)
 	}
 }
 

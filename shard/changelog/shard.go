@@ -21,6 +21,8 @@ type Shard struct {
 	own               *keyspace.Recorder // changes of commands and inline transactions
 	theirs            *keyspace.Recorder // changes of the saga by messages that runs
 	sagas             map[Saga]*touched  // sagas by messages that have changed something here
+	spare             []*touched         // for sagas
+	ownWhole          bool               // touched.whole as of Begin
 	touched           touched            // scratch
 	parts             []Part             // scratch
 	positions

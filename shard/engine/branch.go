@@ -224,7 +224,8 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.ready = e.ready[:ready]
 		t.finish(result)
 	}()
-	defer e.recordFor(b)() // first, as the saga may be prepared with this task, and its changes be in the log then
+	e.beginSaga()
+	defer e.endSaga(b) // first, as the saga may be prepared with this task, and its changes be in the log then
 	w := &e.branches.writer
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out}
 	if t.Mute {

@@ -68,17 +68,14 @@ func LockedAny(e *Engine, db int, names words.Packed, now int64) bool {
 	return false
 }
 
-// locks calls f with each lock that the step needs.
+// locks calls f with each lock that the step needs. Their names are the step's memory.
 func (s *SagaStep) locks(f func(locks.Key)) {
 	if s.Each == nil {
-		f(locks.Key{DB: uint8(s.DB), Name: string(s.Args[s.Key])})
-		return
+		f(locks.KeyOf(s.DB, s.Args[s.Key]))
 	}
-	all := string(s.Each) // all names share one allocation
 	for rest := s.Each; len(rest) > 0; {
 		var name []byte
 		name, rest = rest.Next()
-		end := len(s.Each) - len(rest)
-		f(locks.Key{DB: uint8(s.DB), Name: all[end-len(name) : end]})
+		f(locks.KeyOf(s.DB, name))
 	}
 }

@@ -256,7 +256,7 @@ func (e *Engine) record() {
 func (e *Engine) mustWait(r *Request) bool {
 	key := locks.Key{DB: uint8(r.DB)}
 	if r.Key > 0 {
-		key.Name = string(r.Args[r.Key])
+		key = locks.KeyOf(r.DB, r.Args[r.Key])
 	} else {
 		key.All = true
 	}
@@ -290,7 +290,7 @@ func (e *Engine) runWaited(r *Request) {
 
 // Locked tells whether a saga has locked the key.
 func (e *Engine) Locked(db int, name []byte) bool {
-	return e.locks.Len() > 0 && e.locks.Held(locks.Key{DB: uint8(db), Name: string(name)})
+	return e.locks.Len() > 0 && e.locks.Held(locks.KeyOf(db, name))
 }
 
 // Stops is Locked for a command at the time now that perhaps only reads, and then does not mind sagas that only read too.
@@ -299,7 +299,7 @@ func (e *Engine) Stops(db int, name []byte, now int64, reads bool) bool {
 		return false
 	}
 	e.advance(now)
-	return !reads || !shares(e, locks.Key{DB: uint8(db), Name: string(name)})
+	return !reads || !shares(e, locks.KeyOf(db, name))
 }
 
 // shares tells whether a command that reads the key may run, as all sagas that have locked it only read. If the key's time has

@@ -101,12 +101,17 @@ func (b *branch) id() changelog.Saga {
 	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, Of: uint64(b.of)}
 }
 
-// recordFor attributes changes to a saga, until end is called.
-func (r *recording) recordFor(b *branch) (end func()) {
-	if r.changes == nil {
-		return func() {}
+// beginSaga attributes the changes from now on to the saga that endSaga names.
+func (r *recording) beginSaga() {
+	if r.changes != nil {
+		r.changes.Begin()
 	}
-	return r.changes.Begin(b.id())
+}
+
+func (r *recording) endSaga(b *branch) {
+	if r.changes != nil {
+		r.changes.End(b.id())
+	}
 }
 
 // committed is called when a saga has committed.
@@ -119,9 +124,9 @@ func (r *recording) committed(b *branch) {
 
 // undo undoes the changes of a saga by messages.
 func (r *recording) undo(ks *keyspace.Keyspace, b *branch) {
-	end := r.recordFor(b)
+	r.beginSaga()
 	ks.Rollback(&b.journal)
-	if end(); r.changes != nil {
+	if r.endSaga(b); r.changes != nil {
 		r.changes.Abort(b.id())
 	}
 }

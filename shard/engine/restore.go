@@ -29,13 +29,13 @@ func (p *Prepared) Restore(e *Engine, makers *keyspace.Makers) error {
 			return fmt.Errorf("engine: saga %d was prepared with %q of database %d, which another one has locked", p.Saga, key.Name, key.DB)
 		}
 	}
-	end := e.recordFor(b)
+	e.beginSaga()
 	e.KS.Record(&b.journal)
 	in := keyspace.NewImport(e.KS, makers)
 	err := in.Apply(p.Operations)
 	in.Finish()
 	e.KS.Record(nil)
-	end()
+	e.endSaga(b)
 	e.record()
 	return err
 }

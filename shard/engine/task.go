@@ -98,7 +98,7 @@ func (w *Work) eachKey(f func(*SagaStep, locks.Key)) {
 	}
 }
 
-// EachLock calls f with each lock that the work needs.
+// EachLock calls f with each lock that the work needs. Their names are the work's memory.
 func (w *Work) EachLock(f func(locks.Key)) {
 	if w.wantsAll() {
 		f(locks.Key{All: true})

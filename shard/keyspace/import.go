@@ -203,6 +203,7 @@ func (m *Import) put() bool {
 		if !ok {
 			return false
 		}
+		p.key.PrefetchTable(m.ks)
 		whole := p.kind == String || p.form == formPacked
 		if whole {
 			p.content = m.in.text()
@@ -216,6 +217,9 @@ func (m *Import) put() bool {
 	if len(m.run) > 1 {
 		for i := range m.run {
 			m.ks.PrefetchGroup(&m.run[i].key)
+		}
+		for i := range m.run {
+			m.ks.PrefetchRecord(&m.run[i].key)
 		}
 	}
 	for i := range m.run {

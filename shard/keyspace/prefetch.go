@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/troupedb/troupe/shard/slot"
+import (
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/slot"
+)
 
 // A lookup waits for memory up to three times: for its slot's table, a group of that,
 // and the record. In a large keyspace that is most of a short command's time. A caller
@@ -34,6 +37,7 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 	c := &a.list[a.n]
 	c.ks = ks
 	ks.KeyInSlot(&c.key, db, in, name)
+	c.key.PrefetchTable(ks)
 	a.n++
 }
 
@@ -62,6 +66,13 @@ func (a *Prefetcher) Fetch() {
 	}
 	clear(list) // names are the caller's memory
 	a.n = 0
+}
+
+// PrefetchTable begins to load the table of the key's slot, which PrefetchGroup reads.
+func (k *Key) PrefetchTable(ks *Keyspace) {
+	if d := &ks.dbs[k.DB]; d.keys > 0 {
+		data.PrefetchLine(d.table(ks, k))
+	}
 }
 
 // PrefetchGroup begins to load the group of the key's table; false: there is none.

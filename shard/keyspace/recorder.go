@@ -120,8 +120,8 @@ func (r *Recorder) free(k *Key, held bool) {
 	}
 }
 
-// fewTouched is up to how many keys find needs no map.
-const fewTouched = 8
+// fewTouched is up to how many keys find needs no map: as many as a group of sagas usually has on a shard.
+const fewTouched = 64
 
 // partDue is what a part of a value adds to due, besides its bytes.
 const partDue = 64

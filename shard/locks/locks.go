@@ -3,6 +3,8 @@ package locks
 import (
 	"cmp"
 	"slices"
+	"strings"
+	"unsafe"
 )
 
 // Key is what a lock is on: one key of a database or, with All, every key of every database.
@@ -12,40 +14,44 @@ type Key struct {
 	All  bool
 }
 
+// KeyOf returns a key without a copy of its name, so it is valid as long as name does not change. A Table copies the names that it keeps.
+func KeyOf(db int, name []byte) Key {
+	return Key{DB: uint8(db), Name: unsafe.String(unsafe.SliceData(name), len(name))}
+}
+
 // Table has the locks of a shard. Its zero value is empty.
 type Table struct {
 	// Seed is the seed for hashes of keys.
 	Seed uint64
 
-	keys    map[uint64]*entry  // keys that are locked or waited for, by hash, without All
+	keys    index              // keys that are locked or waited for, without All
 	whole   entry              // the lock on all keys
 	owners  map[uint64]*claims // by saga
 	held    int                // locks held, without whole; a shared one counts for each holder
 	crowded int                // keys that several sagas share
 	waiting int                // waiters in all queues
 
-	blur     uint8  // how many bits of hashes tests ignore, so that keys collide
 	youngest uint64 // the youngest saga seen
 	arrivals uint64
 	dirty    []*entry // from dirtyAt on: entries whose waiters may go on
 	dirtyAt  int
 	allDirty bool
 
-	// Memory for new entries and claims, so that a saga without contention allocates almost nothing.
-	spareEntries []*entry
-	spareClaims  []*claims
+	// Memory for new claims, so that a saga without contention allocates nothing.
+	spareClaims []*claims
 }
 
 // maxSpare bounds the number of spare entries, and of spare claims.
 const maxSpare = 1024
 
 type entry struct {
-	key     Key
+	name    []byte
 	hash    uint64
-	next    *entry   // another with the same hash
+	next    *entry   // in its bucket, or among the spare ones
 	owner   uint64   // who holds it exclusively, 0: nobody
 	sharers []uint64 // who share it
 	queue   []Waiter
+	db      uint8
 	dirty   bool // it is in Table.dirty
 }
 
@@ -137,6 +143,7 @@ func (t *Table) Alone(key Key, owner uint64) bool {
 // Wait adds a command to the queue of key.
 func (t *Table) Wait(key Key, run func()) {
 	t.arrivals++
+	key.Name = strings.Clone(key.Name)
 	t.enqueue(Waiter{Key: key, Run: run, rank: rank{t.youngest, t.arrivals}})
 }
 
@@ -153,9 +160,10 @@ func (t *Table) Share(key Key, owner uint64) bool {
 
 func (t *Table) acquire(w Waiter) bool {
 	t.youngest = max(t.youngest, w.Owner)
-	e := &t.whole
+	e, hash := &t.whole, uint64(0)
 	if !w.Key.All {
-		e = t.find(w.Key)
+		hash = t.keys.hash(w.Key, t.Seed)
+		e = t.keys.find(w.Key, hash)
 	}
 	if t.whole.owner == w.Owner || e != nil && e.heldBy(w.Owner) {
 		return true
@@ -168,12 +176,13 @@ func (t *Table) acquire(w Waiter) bool {
 	}
 	if free {
 		if e == nil {
-			e = t.insert(w.Key)
+			e = t.keys.insert(w.Key, hash)
 		}
 		t.take(e, &w)
 		return true
 	}
 	if c := t.claims(w.Owner); !slices.Contains(c.waits, w.Key) {
+		w.Key.Name = strings.Clone(w.Key.Name)
 		c.waits = append(c.waits, w.Key)
 		t.enqueue(w)
 	}
@@ -194,7 +203,7 @@ func (t *Table) Keys(owner uint64, f func(Key)) {
 	if c := t.owners[owner]; c != nil {
 		for _, e := range c.keys {
 			if e != &t.whole {
-				f(e.key)
+				f(Key{Name: string(e.name), DB: e.db})
 			}
 		}
 	}
@@ -276,7 +285,7 @@ func (t *Table) Expel() (runs []func()) {
 		})
 	}
 	expel(&t.whole)
-	for e := range entriesOf(t.keys) {
+	for e := range t.keys.all() {
 		expel(e)
 	}
 	t.allDirty = true
@@ -331,6 +340,9 @@ func (t *Table) Outranked(key Key, owner uint64) bool {
 
 // Waits returns the keys that owner waits for, nil if there are none.
 func (t *Table) Waits(owner uint64) []Key {
+	if t.waiting == 0 {
+		return nil
+	}
 	if c := t.owners[owner]; c != nil && len(c.waits) > 0 {
 		return c.waits
 	}

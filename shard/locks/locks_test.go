@@ -45,7 +45,7 @@ func expect(t *testing.T, what, got, want string) {
 func expectNothing(t *testing.T, l *Table) {
 	t.Helper()
 	expect(t, "at the end", granted(l), "")
-	if l.Len() != 0 || len(l.keys) != 0 || len(l.owners) != 0 {
+	if l.Len() != 0 || l.keys.len != 0 || len(l.owners) != 0 {
 		t.Errorf("left over: %+v", l)
 	}
 }
@@ -114,7 +114,7 @@ func TestWaitersThatLeave(t *testing.T) {
 	l.Release(4)
 	l.Release(1)
 	l.Release(3)
-	if granted(&l); l.Len() != 0 || len(l.keys) != 0 {
+	if granted(&l); l.Len() != 0 || l.keys.len != 0 {
 		t.Errorf("left over: %+v", l)
 	}
 }
@@ -211,7 +211,7 @@ func TestGivenToAYoungerOne(t *testing.T) {
 func TestRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		l := Table{Seed: seed, blur: uint8(seed%2) * 63} // with two hashes for all, or as many as there are
+		l := Table{Seed: seed, keys: index{blur: uint8(seed%2) * 63}} // with two hashes for all, or as many as there are
 		ran, waited := 0, 0
 		random := func() Key {
 			if rng.IntN(8) == 0 {
@@ -243,7 +243,7 @@ func TestRandom(t *testing.T) {
 			l.Release(owner)
 			granted(&l)
 		}
-		if l.Len() != 0 || len(l.keys) != 0 || len(l.owners) != 0 || ran != waited {
+		if l.Len() != 0 || l.keys.len != 0 || len(l.owners) != 0 || ran != waited {
 			t.Fatalf("seed %d: left over: %+v; %d of %d commands ran", seed, l, ran, waited)
 		}
 	}
@@ -252,8 +252,8 @@ func TestRandom(t *testing.T) {
 func check(t *testing.T, l *Table) {
 	t.Helper()
 	held, crowded := 0, 0
-	for e := range entriesOf(l.keys) {
-		k := e.key
+	for e := range l.keys.all() {
+		k := Key{Name: string(e.name), DB: e.db}
 		if len(e.sharers) > 1 {
 			crowded++
 		}
@@ -343,5 +343,21 @@ func TestExpel(t *testing.T) {
 	expect(t, "until nobody is left", granted(&l), "")
 	if l.Len() != 0 {
 		t.Errorf("left over: %+v", l)
+	}
+}
+
+// The caller's memory may change as soon as a call returns.
+func TestNamesAreCopied(t *testing.T) {
+	var l Table
+	name := []byte("a")
+	l.Acquire(KeyOf(0, name), 1)
+	l.Acquire(KeyOf(0, name), 2)
+	name[0] = 'b'
+	l.Release(1)
+	if w, ok := l.Next(); !ok || w.Key.Name != "a" || !l.Taken(w.Key) || l.Taken(Key{Name: "b"}) {
+		t.Errorf("%+v goes on: %v", w, ok)
+	}
+	if n := testing.AllocsPerRun(10, func() { l.Acquire(KeyOf(0, name), 3); l.Release(3) }); n > 0 {
+		t.Errorf("a lock takes %v allocations", n)
 	}
 }

@@ -1,10 +1,9 @@
 package locks
 
 import (
-	"iter"
+	"bytes"
+	"cmp"
 	"slices"
-
-	"github.com/zeebo/xxh3"
 )
 
 // admits tells whether neither a holder nor an earlier waiter for all keys stops w from having the key
@@ -46,33 +45,8 @@ func (t *Table) claims(owner uint64) *claims {
 	return c
 }
 
-// hashOf ignores the database, as a saga rarely has one name in two databases.
-func (t *Table) hashOf(key Key) uint64 { return xxh3.HashStringSeed(key.Name, t.Seed) >> t.blur }
-
 // find returns the entry of a key, nil if there is none.
-func (t *Table) find(key Key) *entry {
-	if len(t.keys) == 0 {
-		return nil
-	}
-	e := t.keys[t.hashOf(key)]
-	for e != nil && e.key != key {
-		e = e.next
-	}
-	return e
-}
-
-// entriesOf iterates over all entries of single keys, in random order.
-func entriesOf(keys map[uint64]*entry) iter.Seq[*entry] {
-	return func(yield func(*entry) bool) {
-		for _, e := range keys {
-			for ; e != nil; e = e.next {
-				if !yield(e) {
-					return
-				}
-			}
-		}
-	}
-}
+func (t *Table) find(key Key) *entry { return t.keys.find(key, t.keys.hash(key, t.Seed)) }
 
 // entry returns the entry of a key, a new one if there is none.
 func (t *Table) entry(key Key) *entry {
@@ -82,50 +56,7 @@ func (t *Table) entry(key Key) *entry {
 	if e := t.find(key); e != nil {
 		return e
 	}
-	return t.insert(key)
-}
-
-// insert adds an entry for a key that has none.
-func (t *Table) insert(key Key) *entry {
-	if t.keys == nil {
-		t.keys = map[uint64]*entry{}
-	}
-	if len(t.spareEntries) == 0 {
-		t.makeEntries()
-	}
-	last := len(t.spareEntries) - 1
-	e := t.spareEntries[last]
-	t.spareEntries = t.spareEntries[:last]
-	e.key, e.hash = key, t.hashOf(key)
-	e.next = t.keys[e.hash]
-	t.keys[e.hash] = e
-	return e
-}
-
-// makeEntries makes spare entries, as many as keys are held. Each has room for one sharer.
-func (t *Table) makeEntries() {
-	entries := make([]entry, min(max(t.held, 1), maxSpare))
-	sharers := make([]uint64, len(entries))
-	for i := range entries {
-		entries[i].sharers = sharers[i : i : i+1]
-		t.spareEntries = append(t.spareEntries, &entries[i])
-	}
-}
-
-// remove removes an entry from keys.
-func (t *Table) remove(e *entry) {
-	first := t.keys[e.hash]
-	switch {
-	case first == e && e.next == nil:
-		delete(t.keys, e.hash)
-	case first == e:
-		t.keys[e.hash] = e.next
-	default:
-		for first.next != e {
-			first = first.next
-		}
-		first.next = e.next
-	}
+	return t.keys.insert(key, t.keys.hash(key, t.Seed))
 }
 
 // take makes w's saga a holder of e.
@@ -221,7 +152,7 @@ func (t *Table) spread() {
 	}
 	t.allDirty = false
 	t.dirty, t.dirtyAt = t.dirty[:0], 0
-	for e := range entriesOf(t.keys) {
+	for e := range t.keys.all() {
 		e.dirty = true
 		t.dirty = append(t.dirty, e)
 	}
@@ -233,7 +164,7 @@ func (t *Table) spread() {
 		case y.before(x):
 			return 1
 		}
-		return compareKeys(a.key, b.key)
+		return cmp.Or(cmp.Compare(a.db, b.db), bytes.Compare(a.name, b.name))
 	})
 }
 
@@ -245,26 +176,9 @@ func (e *entry) first() rank {
 	return rank{}
 }
 
-func compareKeys(a, b Key) int {
-	if a.DB != b.DB {
-		return int(a.DB) - int(b.DB)
-	}
-	switch {
-	case a.Name < b.Name:
-		return -1
-	case a.Name > b.Name:
-		return 1
-	}
-	return 0
-}
-
 // prune removes the entry of a key that nobody holds or waits for.
 func (t *Table) prune(e *entry) {
 	if !e.held() && len(e.queue) == 0 {
-		t.remove(e)
-		if len(t.spareEntries) < maxSpare {
-			*e = entry{sharers: e.sharers[:0]}
-			t.spareEntries = append(t.spareEntries, e)
-		}
+		t.keys.remove(e)
 	}
 }

@@ -8,13 +8,8 @@ import (
 
 // prepare keeps a saga's changes until its outcome is known.
 func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
-	p := Prepared{Saga: rec.Saga, About: slices.Clone(rec.About), Position: at}
-	err := rec.Parts(func(part *changelog.Part) error {
-		own := *part
-		own.Operations = slices.Clone(own.Operations)
-		p.Parts = append(p.Parts, own)
-		return nil
-	})
+	parts, err := rec.OwnParts()
+	p := Prepared{Saga: rec.Saga, About: slices.Clone(rec.About), Position: at, Parts: parts}
 	if i, known := r.sagas[rec.Saga]; known { // its record was written again
 		r.prepared[i] = Prepared{}
 		r.gone++

@@ -41,6 +41,11 @@ func crc16(key []byte) uint16 {
 			t[3][key[4]] ^ t[2][key[5]] ^ t[1][key[6]] ^ t[0][key[7]]
 		key = key[8:]
 	}
+	if len(key) >= 4 {
+		crc ^= uint16(key[0])<<8 | uint16(key[1])
+		crc = t[3][crc>>8] ^ t[2][crc&0xFF] ^ t[1][key[2]] ^ t[0][key[3]]
+		key = key[4:]
+	}
 	for _, b := range key {
 		crc = crc<<8 ^ t[0][byte(crc>>8)^b]
 	}

@@ -145,8 +145,8 @@ type Orders struct {
 
 // Parse reads an order, which uses memory of b and is valid until the next call.
 func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
-	in, o := reader{b: b, words: r.words[:0]}, &r.order
-	r.locks, r.steps = r.locks[:0], r.steps[:0]
+	r.Release()
+	in, o := reader{b: b, words: r.words}, &r.order
 	*o = engine.Order{Work: o.Work[:0], Prepare: o.Prepare[:0]}
 	kind := in.upTo(toOther | uint64(engine.OrderDecline))
 	if kind >= toOther {
@@ -173,8 +173,8 @@ func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
 	return o, in.end()
 }
 
-// keptItems bounds the memory that Release keeps, in words, steps or locks.
-const keptItems = 256
+// keptItems bounds the memory that Release keeps, in words, steps or locks. A full group of sagas fits.
+const keptItems = 2048
 
 // Release releases the memory of frames that parsed orders refer to, and buffers with more than keptItems.
 func (r *Orders) Release() {
@@ -182,10 +182,11 @@ func (r *Orders) Release() {
 		*r = Orders{}
 		return
 	}
-	clear(r.words[:cap(r.words)])
-	clear(r.steps[:cap(r.steps)])
-	clear(r.locks[:cap(r.locks)])
-	clear(r.order.Work[:cap(r.order.Work)])
+	clear(r.words)
+	clear(r.steps)
+	clear(r.locks)
+	clear(r.order.Work)
+	r.words, r.steps, r.locks, r.order.Work = r.words[:0], r.steps[:0], r.locks[:0], r.order.Work[:0]
 }
 
 func (r *Orders) run(in *reader, table *command.Table) {

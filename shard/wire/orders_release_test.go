@@ -18,7 +18,7 @@ func TestOrdersRelease(t *testing.T) {
 	r.steps = []engine.SagaStep{{Args: r.words}}
 	r.order.Work = []engine.Work{{Steps: r.steps}}
 	r.Release()
-	if r.steps == nil || r.steps[0].Args != nil || r.words[:1][0] != nil || r.order.Work[0].Steps != nil {
+	if r.steps == nil || r.steps[:1][0].Args != nil || r.words[:1][0] != nil || r.order.Work[:1][0].Steps != nil {
 		t.Error("a short order is not kept empty")
 	}
 }
