@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
@@ -81,6 +82,7 @@ func Start(o Options) (*Node, error) {
 	}
 	n.Env = saga.NewEnv(table, directory.Even(0), nil, spanning)
 	n.Env.Log = o.Log
+	n.Env.Scripts = script.New(script.Options{Log: scriptLog(o.Logger)})
 	n.Env.Config.Store(o.Config)
 	n.Env.Tracking = o.Tracking
 	n.Env.NewWorkspace = func() *engine.Engine {

@@ -192,6 +192,9 @@ func (g *Gateway) start(ctx context.Context, cfg *Config, l listeners) error {
 	if err != nil {
 		return err
 	}
+	if err := g.keeper.bringFunctions(ctx); err != nil {
+		return err
+	}
 	if err := g.Server.Loaded(func() error { return g.open(cfg) }); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
@@ -51,6 +52,7 @@ type keeper struct {
 	keys int        // that were written last
 	// read is for the shards of a cluster that this node founds.
 	read            *dump.Content
+	functions       *script.Functions               // of it
 	loaded, expired int                             // keys of it
 	reading         atomic.Pointer[session.Reading] // nil: it has not begun
 	// settings are the present ones.
@@ -73,7 +75,7 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 	switch {
 	case epochs == nil && k.read != nil:
 		k.read.Close()
-		k.read = nil
+		k.read, k.functions = nil, nil
 		return false, nil
 	case epochs == nil || k.read != nil || k.file == nil || !cfg.Dump.Read || !k.g.storage.empty():
 		return k.read != nil, nil
@@ -87,6 +89,9 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 		k.reading.Store(&session.Reading{Began: began, Read: read, Of: of})
 		cfg.Progress(fmt.Sprintf("reading %s, %d %%", cfg.Dump.Name, 100*read/max(of, 1)))
 	})
+	if err == nil {
+		err = k.readFunctions()
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil

@@ -209,7 +209,7 @@ func (m *member) run() {
 	defer m.compare()
 	m.Run(cluster.Hooks{
 		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves,
-		Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
+		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
 			if err := g.Server.Config.Adopt(pairs); err != nil {
 				g.log.Warn("the cluster has settings that this node does not take", "error", err)

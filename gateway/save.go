@@ -29,6 +29,8 @@ type saves struct {
 	count   int
 	written atomic.Int64 // keys, by the one under way
 	others  uint64       // changes that the other nodes have counted, as of the last time that they were asked
+	// savedFunctions is the version of the libraries in the file.
+	savedFunctions atomic.Uint64
 }
 
 // saving is a save under way.
@@ -145,14 +147,19 @@ func (k *keeper) write(ctx context.Context, whole bool, add func(*dump.Writer) e
 	if k.file.Know(set.Known...); !whole {
 		k.file.Forget()
 	}
+	functions := k.g.Node.Env.Scripts.Functions()
 	foreign, err := k.file.Write(ctx, func(out io.Writer) error {
 		w := dump.NewWriter(out, conn.RedisVersion, set.Compress)
+		w.Libraries(functions.Codes())
 		if err := add(w); err != nil {
 			return err
 		}
 		k.keys = w.Keys()
 		return w.Close()
 	})
+	if err == nil {
+		k.savedFunctions.Store(functions.Version)
+	}
 	switch name := filepath.Base(k.file.Path()); {
 	case foreign != "" && whole:
 		k.g.shutdown.tell("%s is not of this cluster, so it stays as it is: the keys are in %s.", foreign, name)
@@ -219,6 +226,7 @@ func (k *keeper) due(now time.Time) {
 		since = time.Unix(set.Last.At, 0)
 	}
 	changes = changesSince(changes+k.changes(), set.Last.Changes)
+	changes += changesSince(k.g.Node.Env.Scripts.Functions().Version, k.savedFunctions.Load())
 	elapsed := false
 	for _, p := range set.Points {
 		if now.Sub(since) <= time.Duration(p.Seconds)*time.Second {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -155,7 +156,7 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	}
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "runs", func() bool { return nodes[1].Node.Env.Running.KillSlow().Running == 1 })
+	until(t, "runs", func() bool { return nodes[1].Node.Env.Running.KillSlow(saga.EvalScript).Running == 1 })
 	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
 	until(t, "slow", nodes[2].Node.Env.Running.Busy)

@@ -12,7 +12,7 @@
 // Servers run with Redis's defaults and DEBUG allowed; those of the group "defaults" run with no setting at all.
 // testdata/command_info.golden holds Redis's whole COMMAND table, against which every row that the target lists is held.
 //
-// Every case runs once in RESP2 and once in RESP3, and starts from FLUSHALL, SCRIPT FLUSH and fresh connections.
+// Every case runs once in RESP2 and once in RESP3, and starts from FLUSHALL, SCRIPT FLUSH, FUNCTION FLUSH and fresh connections.
 //
 // # Case files
 //

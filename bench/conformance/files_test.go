@@ -46,7 +46,7 @@ func (s server) do(words ...string) wire.Value {
 	return v
 }
 
-// fill gives the server keys of all types, small and large, in two databases.
+// fill gives the server keys of all types, small and large, in two databases, and a function.
 func (s server) fill() {
 	binary := "\x00\xff\r\n\x80"
 	many := func(n int, f func(i int) []string) (all []string) {
@@ -55,6 +55,7 @@ func (s server) fill() {
 		}
 		return all
 	}
+	s.do("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 1 end) --"+strings.Repeat("ab", 99))
 	add := func(words []string, more ...string) { s.do(append(words, more...)...) }
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
@@ -79,7 +80,7 @@ func (s server) fill() {
 	}
 }
 
-// contents describes all keys.
+// contents describes all keys and functions.
 func (s server) contents() (all []string) {
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
@@ -89,6 +90,7 @@ func (s server) contents() (all []string) {
 				s.do("OBJECT", "ENCODING", key).Text, s.do("PEXPIRETIME", key).Text))
 		}
 	}
+	all = append(all, s.do("FUNCTION", "LIST", "WITHCODE").Format())
 	slices.Sort(all)
 	return all
 }

@@ -83,7 +83,7 @@ func (s *session) reset() error {
 			break
 		}
 	}
-	for _, cmd := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}} {
+	for _, cmd := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
 		v, err := s.control.Do(replyLimit, cmd...)
 		if err != nil {
 			return err

@@ -260,6 +260,7 @@ func checkWhile(t *testing.T, c *cluster, seed uint64, goesOn func()) (recorded 
 func recordOver(t *testing.T, addrs []string, seed uint64) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)
+	loadHistoryLibrary(t, addrs[0])
 	keys := spreadKeys(fmt.Sprintf("%x:", seed), historyKeys, 16)
 	start := time.Now()
 	var group sync.WaitGroup

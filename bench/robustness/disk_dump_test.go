@@ -33,10 +33,14 @@ func TestDumpIsTakenOver(t *testing.T) {
 		}
 		if i == 0 {
 			fill(t, n, keys)
+			n.order("FUNCTION", "LOAD", constantLibrary("f", 7))
 			n.order("RPUSH", "list", "a", "b")
 		}
 		if got := n.order("DBSIZE") + n.order("LLEN", "list"); got != "30012" {
 			t.Errorf("%v: %s keys", step.flags, got)
+		}
+		if got := n.order("FCALL", "f", "0"); got != "7" {
+			t.Errorf("%v: the function answers %s", step.flags, got)
 		}
 		if i > 1 {
 			n.kill()

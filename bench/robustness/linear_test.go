@@ -148,6 +148,7 @@ type fault func(c *historian, o operation) (reply string, done bool)
 func record(t *testing.T, addr string, shards int, seed uint64, f fault) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)
+	loadHistoryLibrary(t, addr)
 	keys := spreadKeys(fmt.Sprintf("%x:", seed), historyKeys, shards)
 	start := time.Now()
 	var group sync.WaitGroup
@@ -352,7 +353,22 @@ if type(found) == 'table' then return found end
 local target = ARGV[3 + #(found or '') % (#ARGV - 2)]
 return redis.pcall('APPEND', target, ARGV[1])`
 
-func (c *historian) script(to sender, o operation) string {
+// historyLibrary has these scripts as functions.
+var historyLibrary = fmt.Sprintf(`#!lua name=history
+redis.register_function('declared', function(KEYS, ARGV) %s end)
+redis.register_function('computed', function(KEYS, ARGV) %s end)`, declaredScript, computedScript)
+
+func loadHistoryLibrary(t *testing.T, addr string) {
+	t.Helper()
+	c := dial(t, addr)
+	defer c.Close()
+	if got := do(t, c, "FUNCTION", "LOAD", "REPLACE", historyLibrary); !strings.Contains(got, "history") {
+		t.Fatal(got)
+	}
+}
+
+// scriptArgs returns the call of a script. Of every three clients one calls it as a function.
+func (c *historian) scriptArgs(o operation) []any {
 	prefix, _, _ := strings.Cut(c.keys[0], ":")
 	prefix += ":"
 	keys, spelt := []any{}, []any{prefix}
@@ -370,12 +386,18 @@ func (c *historian) script(to sender, o operation) string {
 			spelt = append(spelt, w)
 		}
 	}
-	text := declaredScript
+	text, function := declaredScript, "declared"
 	if o.kind == computed {
-		text = computedScript
+		text, function = computedScript, "computed"
 	}
-	args := slices.Concat([]any{"EVAL", text, len(keys)}, keys, spelt)
-	got, err := to.Do(c.ctx, args...).Result()
+	if o.client%3 == 0 {
+		return slices.Concat([]any{"FCALL", function, len(keys)}, keys, spelt)
+	}
+	return slices.Concat([]any{"EVAL", text, len(keys)}, keys, spelt)
+}
+
+func (c *historian) script(to sender, o operation) string {
+	got, err := to.Do(c.ctx, c.scriptArgs(o)...).Result()
 	replies, isArray := got.([]any)
 	if err != nil || !isArray || len(replies) != len(o.commands) {
 		c.err = fmt.Errorf("%v: %v %v", o, got, err)

@@ -121,6 +121,7 @@ const (
 // startInquest lets clients loose on nodes; homes says on which node each key lies.
 func startInquest(c *cluster, seed uint64, homes [historyKeys]*node, clientsOf ...*node) *inquest {
 	c.t.Helper()
+	loadHistoryLibrary(c.t, clientsOf[0].addr())
 	q := &inquest{c: c, start: time.Now(), stop: make(chan struct{})}
 	st := c.nodes[0].view()
 	for i, home := range homes {
@@ -211,7 +212,7 @@ func (q *inquest) lose(since time.Time, keys ...int) {
 func (w *witness) operation() operation {
 	o := operation{client: w.id, commands: []command{w.command()}}
 	if w.rand.IntN(4) == 0 {
-		o.kind = block
+		o.kind = []kind{block, block, declared, computed}[w.rand.IntN(4)]
 		for range 1 + w.rand.IntN(2) {
 			o.commands = append(o.commands, w.command())
 		}
@@ -271,6 +272,10 @@ func (w *witness) perform(o operation) (reply string, connected bool) {
 			k := slices.Index(w.keys[:], fmt.Sprint(list[0]))
 			return array([]string{"k" + integer(k), fmt.Sprint(list[1])}), true
 		}
+		return w.outcome(h, o.commands[0], v, err)
+	}
+	if o.kind != block {
+		v, err := w.client.Do(ctx, h.scriptArgs(o)...).Result()
 		return w.outcome(h, o.commands[0], v, err)
 	}
 	cmds := make([]*redis.Cmd, len(o.commands))

@@ -62,6 +62,8 @@ func (s *State) change(e *Entry) Result {
 		return s.loadScript(c.ScriptLoad)
 	case *troupev1.CatalogEntry_ScriptFlush:
 		return s.flushScripts()
+	case *troupev1.CatalogEntry_FunctionSwap:
+		return swapFunctions(s, c.FunctionSwap)
 	case *troupev1.CatalogEntry_Balance:
 		return s.balance(c.Balance)
 	case *troupev1.CatalogEntry_CopyAdd:

@@ -9,10 +9,11 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// library has the values of CONFIG that hold for the whole cluster, and its scripts.
+// library has the values of CONFIG that hold for the whole cluster, its scripts and its functions.
 type library struct {
-	settings []setting // by name
-	scripts  []script  // by sha
+	settings  []setting // by name
+	scripts   []script  // by sha
+	functions *Functions
 	// The epochs of their last changes.
 	settingsEpoch, scriptsEpoch, flushEpoch uint64
 }
@@ -95,5 +96,5 @@ func (l *library) checkValues() error {
 			return fmt.Errorf("script %s is out of order", v.sha)
 		}
 	}
-	return nil
+	return checkFunctions(l.functions)
 }

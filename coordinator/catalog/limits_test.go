@@ -52,6 +52,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
+	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, keptSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
 	full := len(s.Snapshot())
 	t.Logf("the fullest catalog has %d bytes, %d without settings and scripts", full, bare)
 	if full > MaxSnapshot {

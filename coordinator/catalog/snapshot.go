@@ -14,7 +14,7 @@ import (
 func (s *State) Snapshot() []byte {
 	e := &troupev1.CatalogSnapshot{
 		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.cluster),
-		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
+		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused, Functions: s.functions,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, Level: s.level,
 	}
 	s.processes.encode(e)
@@ -97,6 +97,7 @@ func (s *State) Restore(data []byte) error {
 		digest := sha1.Sum(body)
 		n.scripts = append(n.scripts, script{hex.EncodeToString(digest[:]), string(body)})
 	}
+	n.functions = e.GetFunctions()
 	if err := n.check(); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}

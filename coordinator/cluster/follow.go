@@ -89,6 +89,7 @@ func (f *follower) look() {
 		if f.expelled(d) {
 			f.c.o.Logger.Error(errGivenUp.Error())
 		}
+		f.hooks.Functions(Functions(f.c))
 		f.hooks.Follow(d)
 		f.c.applied(d.Epoch)
 		f.tell(d)
@@ -112,6 +113,12 @@ func (f *follower) look() {
 		f.hooks.Settings(pairs)
 	}
 	f.flush()
+}
+
+// Functions returns the libraries of functions that this node's replica of the catalog has.
+func Functions(c *Cluster) (f *catalog.Functions) {
+	c.store.with(func(s *catalog.State) { f = s.Functions() })
+	return f
 }
 
 // flush calls the hook if scripts were flushed since this node became a member.

@@ -96,6 +96,8 @@ type Hooks struct {
 	Moves func() []Move
 	// Settings gets the cluster's settings at first, and when they have changed.
 	Settings func(pairs []string)
+	// Functions gets the libraries of functions with each newer directory, before a lease counts that was given after it.
+	Functions func(*catalog.Functions)
 	// Flushed is called when all scripts are to be dropped.
 	Flushed func()
 	// Deposed is called, once, when another process has taken over what this one had, as it did not answer. This one's
@@ -122,6 +124,9 @@ func (h *Hooks) complete() {
 	}
 	if h.Moves == nil {
 		h.Moves = func() []Move { return nil }
+	}
+	if h.Functions == nil {
+		h.Functions = func(*catalog.Functions) {}
 	}
 	if h.Flushed == nil {
 		h.Flushed = func() {}

@@ -57,7 +57,9 @@ type outside struct {
 	Log     *changelog.Log // of changes, nil: the node has none
 	Scripts *script.Engine
 	Running *Running
-	Dial    Dial // for MIGRATE
+	// ScriptsDebug lets scripts call DEBUG, for tests of their replies.
+	ScriptsDebug atomic.Bool
+	Dial         Dial // for MIGRATE
 	// Tracking tells clients which copies of keys are out of date. It is nil where no client can have any.
 	Tracking *engine.Tracking
 	// Ran takes the commands that a script has called, once it has ended. It keeps nothing of the list. It may be nil.

@@ -1,8 +1,10 @@
 package saga
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/command"
@@ -13,6 +15,8 @@ import (
 
 // The errors of EVAL itself and of commands that scripts call.
 const (
+	errNoFunction    reply.Error = "ERR Function not found"
+	errKeysNumber    reply.Error = "ERR Bad number of keys provided"
 	errKeysTooMany   reply.Error = "ERR Number of keys can't be greater than number of args"
 	errKeysNegative  reply.Error = "ERR Number of keys can't be negative"
 	errScriptUnknown reply.Error = "ERR Unknown Redis command called from script"
@@ -51,10 +55,34 @@ func eval(t *Tx) { runScript(t, script.Request{Body: t.Args[1]}) }
 // evalSHA is EVALSHA and EVALSHA_RO.
 func evalSHA(t *Tx) { runScript(t, script.Request{SHA: t.Args[1]}) }
 
+// fcall is FCALL and FCALL_RO.
+func fcall(t *Tx) {
+	f := t.Functions().Find(t.Args[1])
+	if f == nil {
+		t.Out.Error(errNoFunction)
+		return
+	}
+	runScript(t, script.Request{Function: f})
+}
+
+// Functions returns the libraries as this transaction sees them.
+func (t *Tx) Functions() *script.Functions {
+	if t.functions != nil {
+		return t.functions
+	}
+	return t.env.Scripts.Functions()
+}
+
+// UseFunctions sets the libraries for the rest of this transaction.
+func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
+
 func runScript(t *Tx, what script.Request) {
 	n, ok := num.ParseInt(t.Args[2])
 	rest := t.Args[3:]
 	switch {
+	case !ok && what.Function != nil:
+		t.Out.Error(errKeysNumber)
+		return
 	case !ok:
 		t.Out.Error(reply.ErrNotInteger)
 		return
@@ -72,8 +100,8 @@ func runScript(t *Tx, what script.Request) {
 	*req = what
 	flags := declared(t.env.Scripts, req)
 	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: t.Cmd.Flags&command.ReadOnly != 0 || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
-	if flags&(script.NoWrites|script.AllowOOM|script.Compat) == 0 && !caller.readOnly && t.Call.Gate != nil {
-		if why := t.Call.Gate(command.DenyOOM); why != "" { // it says that it may write
+	if t.Call.Gate != nil && !caller.readOnly {
+		if why := t.Call.Gate(withDeclared(0, flags)); why != "" {
 			t.Out.Error(why)
 			return
 		}
@@ -85,17 +113,18 @@ func runScript(t *Tx, what script.Request) {
 		req.MaxSteps, req.OutOfSteps = inlineSteps, tooLong
 		caller.began = t.env.Running.ticks.Load()
 	} else {
-		caller.running = t.env.Running.begin(t.Call.Client.ID, t.Now)
+		caller.running = t.env.Running.begin(t.Call.Client.ID, t.Now, functionCall(req.Function, t.Args))
 		defer t.env.Running.end(caller.running)
 		req.Kill = &caller.running.kill
 	}
-	db := t.DB
+	db, from := t.DB, len(t.Out.Buf)
 	err := t.env.Scripts.Run(req, t.Out)
 	t.DB = db
 	if err != nil {
 		unwind(err)
 	}
 	if t.env.Ran != nil {
+		caller.passedOn(t.Out.Buf[from:])
 		t.env.Ran(caller.calls)
 	}
 }
@@ -108,8 +137,40 @@ func unwind(err error) {
 	}
 }
 
-// declared returns the flags in the script's first line. One that cannot be read is refused by Run.
+// FlagsOf returns the flags of a command with these words. For scripts and functions they depend on what these declare.
+func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
+	var req script.Request
+	switch cmd.Row {
+	case &evalRow:
+		req.Body = args[1]
+	case &evalshaRow:
+		req.SHA = args[1]
+	case &fcallRow:
+		req.Function = e.Scripts.Functions().Find(args[1])
+	default:
+		return cmd.Flags
+	}
+	return withDeclared(cmd.Flags, declared(e.Scripts, &req))
+}
+
+// withDeclared returns the flags of a command that runs a script with these flags.
+func withDeclared(flags command.Flag, own script.Flags) command.Flag {
+	switch {
+	case own&script.Compat != 0:
+		return flags
+	case own&script.NoWrites != 0:
+		return flags &^ command.MayReplicate
+	case own&script.AllowOOM != 0:
+		return flags | command.Write
+	}
+	return flags | command.Write | command.DenyOOM
+}
+
+// declared returns the flags of the function, or those in the script's first line. One that cannot be read is refused by Run.
 func declared(scripts *script.Engine, req *script.Request) script.Flags {
+	if req.Function != nil {
+		return req.Function.Flags
+	}
 	if req.Body == nil {
 		if _, flags, ok := scripts.Script(req.SHA); ok {
 			return flags
@@ -143,7 +204,7 @@ type scriptCaller struct {
 func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	info, err := c.resolve(args)
 	if err != "" {
-		w.Error(err)
+		c.reject(info, err, w)
 		return
 	}
 	if c.running == nil && c.t.env.Running.ticks.Load()-c.began >= inlineTicks {
@@ -154,7 +215,7 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 		return
 	}
 	if err := c.gate(info); err != "" {
-		w.Error(err)
+		c.reject(info, err, w)
 		return
 	}
 	out, nested, scripted := c.t.Out, c.t.Nested, c.t.scripted
@@ -167,9 +228,7 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	c.t.Out, c.t.Nested, c.t.scripted, c.t.unheard = w, true, true, !wanted
 	from := len(w.Buf)
 	c.t.Run(info, args)
-	if len(c.calls) < maxCalls {
-		c.calls = append(c.calls, ScriptCall{Cmd: info, Failed: len(w.Buf) > from && w.Buf[from] == '-', DB: c.t.DB, Args: c.shown(args)})
-	}
+	c.note(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.shown(args)}, w.Buf[from:])
 	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || c.t.exec.hurried()) {
 		c.read, c.t.scripted, c.t.unheard = true, false, false
 		c.t.remember(c.t.script.req.Keys)
@@ -179,12 +238,40 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	}
 }
 
+// reject answers a command that the script may not call; info is nil if there is no such command.
+func (c *scriptCaller) reject(info *command.Info, why reply.Error, w *reply.Writer) {
+	from := len(w.Buf)
+	w.Error(why)
+	c.note(ScriptCall{Cmd: info, Rejected: true}, w.Buf[from:])
+}
+
+// note keeps a call and its answer for the statistics.
+func (c *scriptCaller) note(call ScriptCall, answer []byte) {
+	if len(c.calls) == maxCalls {
+		return
+	}
+	if call.Failed = len(answer) > 0 && answer[0] == '-'; call.Failed {
+		code := answer[:bytes.IndexAny(answer, " \r")]
+		call.Error = slices.Concat(code, []byte(" \r\n"))
+	}
+	c.calls = append(c.calls, call)
+}
+
+// passedOn forgets the error of the last call if the script's own reply is that error, as the reply is counted.
+func (c *scriptCaller) passedOn(answer []byte) {
+	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(answer, bytes.TrimSpace(c.calls[n].Error)) {
+		c.calls[n].Error = nil
+	}
+}
+
 // ScriptCall is a command that a script has called.
 type ScriptCall struct {
-	Cmd    *command.Info
-	Failed bool
-	DB     int
-	Args   [][]byte // nil: nobody wants to see them
+	Cmd      *command.Info // nil: there is no such command
+	Failed   bool
+	Rejected bool   // it has failed before it ran
+	Error    []byte // an error reply with the code of the one that the script has caught, else nil
+	DB       int
+	Args     [][]byte // nil: nobody wants to see them
 }
 
 const (
@@ -241,11 +328,11 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	}
 	switch {
 	case !info.AdmitsArity(len(args)):
-		return nil, errScriptArity
-	case info.Flags&command.NoScript != 0:
-		return nil, errScriptDenied
+		return info, errScriptArity
+	case info.Flags&command.NoScript != 0 && !(info.Flags&command.Debugging != 0 && c.t.env.ScriptsDebug.Load()):
+		return info, errScriptDenied
 	case c.readOnly && info.Flags&(command.Write|command.MayReplicate) != 0:
-		return nil, errScriptWrite
+		return info, errScriptWrite
 	}
 	return info, ""
 }

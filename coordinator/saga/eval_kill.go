@@ -8,13 +8,13 @@ type Killing struct {
 	Oldest int64
 }
 
-// KillSlow ends the scripts that are slow, but for those that have written: where
+// KillSlow ends the scripts of a kind that are slow, but for those that have written: where
 // there are several nodes, which script is to end depends on all of them.
-func (r *Running) KillSlow() (k Killing) {
+func (r *Running) KillSlow(kind ScriptKind) (k Killing) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k.Running = len(r.list)
-	for _, s := range r.list {
+	for _, s := range r.of(kind) {
+		k.Running++
 		if k.Oldest == 0 || s.since < k.Oldest {
 			k.Oldest = s.since
 		}

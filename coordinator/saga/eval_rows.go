@@ -7,6 +7,8 @@ var evalCommands = []Command{
 	{Row: &evalRoRow, Run: eval, Computes: true, Hurries: true, Workspace: true},
 	{Row: &evalshaRow, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
 	{Row: &evalshaRoRow, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
+	{Row: &fcallRow, Run: fcall, Computes: true, Hurries: true, Workspace: true},
+	{Row: &fcallRoRow, Run: fcall, Computes: true, Hurries: true, Workspace: true},
 }
 
 var evalRow = command.Row{
@@ -91,6 +93,50 @@ var evalshaRoRow = command.Row{
 	Route: command.RouteSaga,
 	Args: []command.Arg{
 		{Name: "sha1", Type: command.ArgString},
+		{Name: "numkeys", Type: command.ArgInteger},
+		{Name: "key", Type: command.ArgKey, Optional: true, Multiple: true},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+}
+
+var fcallRow = command.Row{
+	Name:       "fcall",
+	Number:     510,
+	Group:      command.GroupScripting,
+	Since:      "7.0.0",
+	Summary:    "Runs a function of a library",
+	Complexity: "That of the function",
+	Arity:      -3,
+	Flags:      command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate | command.NoMandatoryKeys | command.MovableKeys,
+	ACL:        command.CatScripting,
+	Keys: []command.KeySpec{
+		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "What a function does with its keys cannot be known: the worst is assumed"},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "function", Type: command.ArgString},
+		{Name: "numkeys", Type: command.ArgInteger},
+		{Name: "key", Type: command.ArgKey, Optional: true, Multiple: true},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+}
+
+var fcallRoRow = command.Row{
+	Name:       "fcall_ro",
+	Number:     511,
+	Group:      command.GroupScripting,
+	Since:      "7.0.0",
+	Summary:    "Runs a function that may not write",
+	Complexity: "That of the function",
+	Arity:      -3,
+	Flags:      command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys | command.MovableKeys,
+	ACL:        command.CatScripting,
+	Keys: []command.KeySpec{
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "What a function reads of its keys cannot be known: all of it is assumed"},
+	},
+	Route: command.RouteSaga,
+	Args: []command.Arg{
+		{Name: "function", Type: command.ArgString},
 		{Name: "numkeys", Type: command.ArgInteger},
 		{Name: "key", Type: command.ArgKey, Optional: true, Multiple: true},
 		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},

@@ -30,6 +30,7 @@ func transaction(t *Tx) {
 		t.Out.NullArray()
 		return
 	}
+	defer t.UseFunctions(nil)
 	home := t.DB
 	t.Out.Array(len(t.Call.Queue))
 	for i := range t.Call.Queue {

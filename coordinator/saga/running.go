@@ -8,14 +8,16 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/words"
 )
 
 // Running has the scripts of a node that run by messages, each on a goroutine of its own. It
 // does not have those that run on event loops, which end or leave these within inlineSteps and
 // inlineTicks. Tick gives it the time. It may be used from any goroutine.
 type Running struct {
-	busy  atomic.Bool
+	busy  atomic.Uint32 // a ScriptKind
 	ticks atomic.Uint64
 
 	mu   sync.Mutex
@@ -23,30 +25,85 @@ type Running struct {
 	now  int64            // Unix milliseconds of the last tick
 	over bool             // the node stops
 	told bool             // other nodes know that one is slow
-	// others has when the other nodes last said that they run slow ones.
-	others map[directory.Number]int64
+	// others has the other nodes that run slow ones.
+	others map[directory.Number]busyNode
+}
+
+// busyNode is what another node has said last, and when.
+type busyNode struct {
+	kind ScriptKind
+	at   int64
+}
+
+// ScriptKind tells scripts from functions, as each are killed by a command of their own. Nodes send each other its values.
+type ScriptKind uint8
+
+// The kinds.
+const (
+	NoScript ScriptKind = iota
+	EvalScript
+	FunctionScript
+)
+
+// Killer returns the command that ends scripts of this kind.
+func (k ScriptKind) Killer() string {
+	if k == FunctionScript {
+		return "FUNCTION KILL"
+	}
+	return "SCRIPT KILL"
+}
+
+// Busy returns the error for commands while a script of this kind is slow.
+func (k ScriptKind) Busy() reply.Error {
+	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.Killer() + " or SHUTDOWN NOSAVE.")
+}
+
+// FunctionCall is an FCALL that runs.
+type FunctionCall struct {
+	Name  string
+	Words [][]byte
+}
+
+// functionCall returns nil without a function.
+func functionCall(f *script.Function, words [][]byte) *FunctionCall {
+	if f == nil {
+		return nil
+	}
+	return &FunctionCall{f.Name, words}
 }
 
 // runningScript is one of them. Its interpreter reads kill; Running.mu guards the rest.
 type runningScript struct {
 	kill   atomic.Bool
 	client uint64
-	since  int64 // Unix milliseconds
-	wrote  bool  // it has called a write command
-	slow   bool  // it is over the threshold
+	since  int64         // Unix milliseconds
+	wrote  bool          // it has called a write command
+	slow   bool          // it is over the threshold
+	call   *FunctionCall // nil: it is EVAL's
+}
+
+func (s *runningScript) kind() ScriptKind {
+	if s.call != nil {
+		return FunctionScript
+	}
+	return EvalScript
 }
 
 // SlowScript describes a script that has become slow, for the log.
 type SlowScript struct {
 	Client uint64 // the client's id, 0: not known
 	Millis int64  // how long it has run
+	Kind   ScriptKind
 }
 
 // errScriptKilled answers a write of a script that was killed a moment ago.
 const errScriptKilled reply.Error = "ERR Script killed by user with SCRIPT KILL..."
 
 // Busy tells whether a script runs for longer than the threshold, on any node.
-func (r *Running) Busy() bool { return r.busy.Load() }
+func (r *Running) Busy() bool { return r.BusyWith() != NoScript }
+
+// BusyWith returns the kind of such a script.
+func (r *Running) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
 
 // Tick sets the time, in Unix milliseconds, and marks scripts as slow that have run for threshold
 // milliseconds or more; 0: none. It returns those that it has newly marked.
@@ -60,63 +117,94 @@ func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
 		was := s.slow
 		s.slow = threshold > 0 && now-s.since >= threshold
 		if s.slow && !was {
-			slow = append(slow, SlowScript{s.client, now - s.since})
+			slow = append(slow, SlowScript{s.client, now - s.since, s.kind()})
 		}
 	}
-	maps.DeleteFunc(r.others, func(_ directory.Number, at int64) bool { return now-at > forgetBusy })
+	maps.DeleteFunc(r.others, func(_ directory.Number, n busyNode) bool { return now-n.at > forgetBusy })
 	r.setBusy()
 	return slow
 }
 
-func (r *Running) setBusy() { r.busy.Store(r.slow() || len(r.others) > 0) }
+func (r *Running) setBusy() {
+	kind := r.slow()
+	for _, n := range r.others { // the order is not seen
+		kind = max(kind, n.kind)
+	}
+	r.busy.Store(uint32(kind))
+}
 
-func (r *Running) slow() bool {
-	return slices.ContainsFunc(r.list, func(s *runningScript) bool { return s.slow })
+// slow returns the kind of a slow script of this node.
+func (r *Running) slow() (kind ScriptKind) {
+	for _, s := range r.list {
+		if s.slow {
+			kind = max(kind, s.kind())
+		}
+	}
+	return kind
+}
+
+// of returns the scripts of a kind.
+func (r *Running) of(kind ScriptKind) []*runningScript {
+	return slices.DeleteFunc(slices.Clone(r.list), func(s *runningScript) bool { return s.kind() != kind })
+}
+
+// Function returns a copy of the call of a function that began first, and for how many milliseconds it has run; nil if
+// none runs.
+func (r *Running) Function() (call *FunctionCall, millis int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	list := r.of(FunctionScript)
+	if len(list) == 0 {
+		return nil, 0
+	}
+	s := list[0]
+	return &FunctionCall{s.call.Name, words.Clone(s.call.Words)}, max(0, r.now-s.since)
 }
 
 // forgetBusy is after how many milliseconds a node that says nothing more does not count as busy.
 const forgetBusy = 2000
 
 // Elsewhere notes that another node runs slow scripts, or does not any more.
-func (r *Running) Elsewhere(node directory.Number, busy bool) {
+func (r *Running) Elsewhere(node directory.Number, busy ScriptKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.others == nil {
-		r.others = map[directory.Number]int64{}
+		r.others = map[directory.Number]busyNode{}
 	}
-	if r.others[node] = r.now; !busy {
+	if r.others[node] = (busyNode{busy, r.now}); busy == NoScript {
 		delete(r.others, node)
 	}
 	r.setBusy()
 }
 
 // News tells, after a Tick, whether this node runs slow scripts, and whether the others are to be told so.
-func (r *Running) News() (busy, tell bool) {
+func (r *Running) News() (busy ScriptKind, tell bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	busy = r.slow()
-	tell = busy || r.told
-	r.told = busy
+	tell = busy != NoScript || r.told
+	r.told = busy != NoScript
 	return busy, tell
 }
 
-// Kill ends all slow scripts or, if there is none, the one that has run for the longest time.
+// Kill ends all slow scripts of a kind or, if there is none, the one that has run for the longest time.
 // Scripts that have written go on. It returns how many run, and how many it has ended.
-func (r *Running) Kill() (running, killed int) {
+func (r *Running) Kill(kind ScriptKind) (running, killed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) == 0 {
+	list := r.of(kind)
+	if len(list) == 0 {
 		return 0, 0
 	}
-	slow := r.slow()
-	oldest := slices.MinFunc(r.list, func(a, b *runningScript) int { return cmp.Compare(a.since, b.since) })
-	for _, s := range r.list {
+	slow := slices.ContainsFunc(list, func(s *runningScript) bool { return s.slow })
+	oldest := slices.MinFunc(list, func(a, b *runningScript) int { return cmp.Compare(a.since, b.since) })
+	for _, s := range list {
 		if chosen := s.slow || !slow && s == oldest; chosen && !s.wrote {
 			s.kill.Store(true)
 			killed++
 		}
 	}
-	return len(r.list), killed
+	return len(list), killed
 }
 
 // End ends all scripts as the node stops, also those that have written and those that begin
@@ -133,10 +221,10 @@ func (r *Running) End() {
 // begin registers a script of a call that came at the time since. Its run time counts from the
 // last tick if that was later, as the script may be the last one of a transaction, or run
 // again.
-func (r *Running) begin(client uint64, since int64) *runningScript {
+func (r *Running) begin(client uint64, since int64, call *FunctionCall) *runningScript {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := &runningScript{client: client, since: max(since, r.now)}
+	s := &runningScript{client: client, since: max(since, r.now), call: call}
 	s.kill.Store(r.over)
 	r.list = append(r.list, s)
 	return s

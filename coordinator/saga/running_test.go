@@ -5,7 +5,7 @@ import "testing"
 // kills checks what SCRIPT KILL finds and ends.
 func (r *Running) kills(t *testing.T, running, killed int) {
 	t.Helper()
-	if n, k := r.Kill(); n != running || k != killed {
+	if n, k := r.Kill(EvalScript); n != running || k != killed {
 		t.Errorf("%d run and %d were killed, want %d and %d", n, k, running, killed)
 	}
 }
@@ -14,11 +14,11 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	var r Running
 	r.kills(t, 0, 0)
 	r.Tick(1000, 50)
-	a, b, c := r.begin(1, 1000), r.begin(2, 1010), r.begin(3, 1060)
+	a, b, c := r.begin(1, 1000, nil), r.begin(2, 1010, nil), r.begin(3, 1060, nil)
 	if slow := r.Tick(1049, 50); len(slow) != 0 || r.Busy() {
 		t.Fatalf("slow before the threshold: %v", slow)
 	}
-	if slow := r.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60}) || slow[1] != (SlowScript{2, 50}) || !r.Busy() {
+	if slow := r.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60, EvalScript}) || slow[1] != (SlowScript{2, 50, EvalScript}) || !r.Busy() {
 		t.Fatalf("slow at the threshold: %v", slow)
 	}
 	if slow := r.Tick(1061, 50); len(slow) != 0 {
@@ -51,7 +51,7 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 // Without slow scripts the oldest is killed, and only that one.
 func TestKillWithoutThreshold(t *testing.T) {
 	var r Running
-	young, old := r.begin(1, 2000), r.begin(2, 1000)
+	young, old := r.begin(1, 2000, nil), r.begin(2, 1000, nil)
 	if slow := r.Tick(1<<40, 0); len(slow) != 0 || r.Busy() {
 		t.Fatalf("slow without a threshold: %v", slow)
 	}
@@ -66,7 +66,7 @@ func TestKillWithoutThreshold(t *testing.T) {
 func TestTimeOfScripts(t *testing.T) {
 	var r Running
 	r.Tick(5000, 100)
-	r.begin(1, 1000)
+	r.begin(1, 1000, nil)
 	if slow := r.Tick(5099, 100); len(slow) != 0 {
 		t.Errorf("slow after 99 ms: %v", slow)
 	}
@@ -81,10 +81,10 @@ func TestTimeOfScripts(t *testing.T) {
 
 func TestEndOfTheNode(t *testing.T) {
 	var r Running
-	s := r.begin(1, 1)
+	s := r.begin(1, 1, nil)
 	r.mayWrite(s)
 	r.End()
-	if !s.kill.Load() || !r.begin(2, 2).kill.Load() {
+	if !s.kill.Load() || !r.begin(2, 2, nil).kill.Load() {
 		t.Error("a script outlives the node")
 	}
 }

@@ -2,6 +2,7 @@ package saga
 
 import (
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -176,9 +177,10 @@ type Tx struct {
 
 // scripting is what a Tx knows of the script that it runs.
 type scripting struct {
-	scripted bool // the program under way is a command of a script
-	unheard  bool // whose reply the script does not want
-	script   *scriptRun
+	scripted  bool // the program under way is a command of a script
+	unheard   bool // whose reply the script does not want
+	script    *scriptRun
+	functions *script.Functions // as the transaction has changed them, nil: it has not
 }
 
 // buffers is memory that a Tx uses for each program.

@@ -5,20 +5,31 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/script/syntax"
 	"github.com/troupedb/troupe/shard/reply"
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/parse"
 )
 
 const (
-	// chunkName is what positions in a script's messages begin with.
-	chunkName = "user_script"
+	// scriptName and libraryName are what positions in messages begin with.
+	scriptName  = "user_script"
+	libraryName = "user_function"
 	// maxCode is the longest function: jumps have 18 bits with a sign.
 	maxCode = 1<<17 - 1
 	// maxConstants is the number of constants an instruction can address.
 	maxConstants = 1<<18 - 1
 	// maxUpvalues is what fits in the prototype's count.
 	maxUpvalues = 255
+)
+
+// chunkKind tells what the compiler may assume of a chunk.
+type chunkKind uint8
+
+const (
+	anyChunk     chunkKind = iota // nothing: it looks up each global
+	libraryChunk                  // it has the globals of functions
+	scriptChunk                   // it has those of scripts, and what it returns is the reply
 )
 
 // syntaxError is a compiler's complaint, "chunk:line: text".
@@ -34,7 +45,7 @@ func compileScript(sha, body string) (*compiled, error) {
 		return nil, err
 	}
 	c := &compiled{sha: sha, body: body, flags: flags}
-	c.proto, c.names, err = compileChunk(rest, chunkName, true)
+	c.proto, c.names, err = compileChunk(rest, scriptName, scriptChunk)
 	if err != nil {
 		return nil, reply.Error("ERR Error compiling script (new function): " + oneLine(err.Error()))
 	}
@@ -42,22 +53,21 @@ func compileScript(sha, body string) (*compiled, error) {
 }
 
 // compileChunk compiles Lua text to the prototype of its main function, whose
-// upvalues are the interpreter's helpers (see helperNames) that it uses. What a
-// script's main function returns is the script's reply.
-func compileChunk(text, name string, script bool) (proto *lua.FunctionProto, names varNames, err error) {
+// upvalues are the interpreter's helpers (see helperNames) that it uses.
+func compileChunk(text, name string, kind chunkKind) (proto *lua.FunctionProto, names varNames, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = syntaxError(fmt.Sprintf("%s:1: chunk cannot be compiled (%v)", name, r))
 		}
 	}()
-	if strings.HasPrefix(text, "\x1b") {
-		return nil, nil, syntaxError(name + ": bad code: bytecode is refused")
+	if err := syntax.Check(text); err != nil { // bytecode is no text either
+		return nil, nil, syntaxError(name + ":" + err.Error())
 	}
 	stmts, err := parse.Parse(strings.NewReader(text), name)
 	if err != nil {
 		return nil, nil, parseError(err, name)
 	}
-	main, names, err := rewriteChunk(stmts, text, name, script)
+	main, names, err := rewriteChunk(stmts, text, name, kind)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,6 +95,7 @@ func checkProto(p *lua.FunctionProto, name string) error {
 	return nil
 }
 
+// parseError is for the little of Lua 5.1 that gopher-lua does not take, such as "goto" as a name.
 func parseError(err error, name string) error {
 	var pe *parse.Error
 	if !errors.As(err, &pe) {
@@ -97,14 +108,7 @@ func parseError(err error, name string) error {
 	if line < 1 {
 		line = 1
 	}
-	what := "syntax error"
-	switch {
-	case strings.Contains(pe.Message, "unterminated string"):
-		what = "unfinished string"
-	case strings.Contains(pe.Message, "multiline"):
-		what = "unfinished long string/comment"
-	}
-	return syntaxError(fmt.Sprintf("%s:%d: %s near '%s'", name, line, what, near))
+	return syntaxError(fmt.Sprintf("%s:%d: syntax error near '%s'", name, line, near))
 }
 
 func compileError(err error, name string) error {

@@ -1,4 +1,4 @@
-// Package script runs Lua for EVAL. An Engine caches compiled scripts and
+// Package script runs Lua for EVAL and FCALL. An Engine caches compiled scripts and
 // pools interpreters; Run executes one script against a Caller, who executes
 // redis.call, and appends the script's result as one RESP reply.
 //
@@ -8,6 +8,9 @@
 // has a limit. Globals and libraries are read-only proxies, so a pooled
 // interpreter stays clean between scripts, and compiled code reads the usual ones
 // past the proxies. KEYS and ARGV are made anew in place for each run.
+//
+// A Library is code and the names of its functions. An interpreter runs that code when
+// it first needs one of them (host.go).
 //
 // A run is bounded by a kill flag, a step budget and a memory limit (meter.go).
 // Ending a run, also by Abort, cannot be caught by the script. The package

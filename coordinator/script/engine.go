@@ -48,12 +48,13 @@ type Engine struct {
 	// call, too; it is set under mu, so that Flush clears it for good.
 	last atomic.Pointer[compiled]
 
-	spare  atomic.Pointer[vm] // one of the idle, to be had without a lock
-	idleMu sync.Mutex
-	idle   []*vm
+	functions atomic.Pointer[Functions]
+
+	// Scripts and functions have other globals, and so interpreters of their own.
+	forScripts, forFunctions pool
 }
 
-// compiled is one script of the cache; immutable.
+// compiled is one script of the cache, or the code of a library; immutable.
 type compiled struct {
 	sha   string
 	body  string
@@ -75,6 +76,7 @@ func New(opts Options) *Engine {
 		opts.Idle = DefaultIdle
 	}
 	e := &Engine{opts: opts}
+	e.functions.Store(&Functions{})
 	e.Flush()
 	return e
 }
@@ -202,6 +204,9 @@ func (e *Engine) Recovered() uint64 { return e.recovered.Load() }
 
 // resolve finds or compiles the script of req.
 func (e *Engine) resolve(req *Request) (*compiled, error) {
+	if req.Function != nil {
+		return req.Function.library.compile()
+	}
 	if req.Body != nil {
 		return e.load(req.Body)
 	}
@@ -209,37 +214,4 @@ func (e *Engine) resolve(req *Request) (*compiled, error) {
 		return c, nil
 	}
 	return nil, reply.ErrNoScript
-}
-
-func (e *Engine) take() *vm {
-	if m := e.spare.Swap(nil); m != nil {
-		return m
-	}
-	e.idleMu.Lock()
-	if n := len(e.idle); n > 0 {
-		m := e.idle[n-1]
-		e.idle[n-1] = nil
-		e.idle = e.idle[:n-1]
-		e.idleMu.Unlock()
-		return m
-	}
-	e.idleMu.Unlock()
-	return newVM(e)
-}
-
-// give takes an interpreter back unless its run left it in doubt.
-func (e *Engine) give(m *vm) {
-	if !m.spoiled {
-		if e.spare.CompareAndSwap(nil, m) {
-			return
-		}
-		e.idleMu.Lock()
-		if len(e.idle) < e.opts.Idle {
-			e.idle = append(e.idle, m)
-			e.idleMu.Unlock()
-			return
-		}
-		e.idleMu.Unlock()
-	}
-	m.L.Close()
 }

@@ -104,7 +104,7 @@ func (m *vm) translate(text string) string {
 		}
 	}
 	names := m.names
-	if !strings.HasPrefix(prefix, chunkName+":") {
+	if !strings.HasPrefix(prefix, m.chunk+":") {
 		names = nil
 	}
 	kind := m.culprit
@@ -159,7 +159,7 @@ func rephrase(message string, names varNames, line int, kind string) string {
 // function's current line is about, if the line has only one candidate.
 func (m *vm) culpritKind(L *lua.LState) string {
 	p, ok := where(L, 0)
-	if !ok || p.source != "@"+chunkName {
+	if !ok || p.source != "@"+m.chunk {
 		return ""
 	}
 	dbg, _ := L.GetStack(0)

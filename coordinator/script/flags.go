@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
+	quoted "github.com/troupedb/troupe/shard/words"
 )
 
 // Flags are what a script declares of itself in a first line such as
@@ -12,6 +13,8 @@ type Flags uint8
 
 // The flags of Redis 7.0. Compat marks a script without a first line of this
 // kind: it has no declared flags and runs as scripts did before Redis 7.
+// NoCluster and AllowCrossSlotKeys change nothing, as any script may use any keys.
+// The catalog stores these values, so they must not change.
 const (
 	NoWrites Flags = 1 << iota
 	AllowOOM
@@ -42,14 +45,17 @@ func ReadShebang(body string) (flags Flags, rest string, err error) {
 	if !found {
 		return 0, "", reply.Error("ERR Invalid script shebang")
 	}
-	words := strings.Fields(line)
+	words, ok := quoted.Split(line)
+	if !ok {
+		return 0, "", reply.Error("ERR Invalid engine in script shebang")
+	}
 	if words[0] != "#!lua" {
-		return 0, "", reply.Error("ERR Unexpected engine in script shebang: " + words[0])
+		return 0, "", reply.Error("ERR Unexpected engine in script shebang: " + oneLine(words[0]))
 	}
 	for _, word := range words[1:] {
 		list, ok := strings.CutPrefix(word, "flags=")
 		if !ok {
-			return 0, "", reply.Error("ERR Unknown lua shebang option: " + word)
+			return 0, "", reply.Error("ERR Unknown lua shebang option: " + oneLine(word))
 		}
 		more, err := readFlags(list)
 		if err != nil {
@@ -65,16 +71,31 @@ func readFlags(list string) (flags Flags, err error) {
 		return 0, nil
 	}
 	for _, name := range strings.Split(list, ",") {
-		flag := Flags(0)
-		for _, f := range flagNames {
-			if f.name == name {
-				flag = f.flag
-			}
-		}
+		flag := flagNamed(name)
 		if flag == 0 {
-			return 0, reply.Error("ERR Unexpected flag in script shebang: " + name)
+			return 0, reply.Error("ERR Unexpected flag in script shebang: " + oneLine(name))
 		}
 		flags |= flag
 	}
 	return flags, nil
+}
+
+// flagNamed returns the flag with this name, 0 if there is none.
+func flagNamed(name string) Flags {
+	for _, f := range flagNames {
+		if f.name == name {
+			return f.flag
+		}
+	}
+	return 0
+}
+
+// Names returns the names of the flags, in Redis's order.
+func (flags Flags) Names() (names []string) {
+	for _, f := range flagNames {
+		if flags&f.flag != 0 {
+			names = append(names, f.name)
+		}
+	}
+	return names
 }

@@ -138,3 +138,81 @@ func FuzzScript(f *testing.F) {
 		}
 	})
 }
+
+// sandboxCorpus has, for each class of Redis's vulnerabilities in Lua, scripts and what their reply must contain.
+var sandboxCorpus = map[string][][2]string{
+	"escape by libraries (CVE-2022-0543)": {
+		{"return package.loadlib('liblua5.1.so.0','luaopen_io')", "nonexistent global variable 'package'"},
+		{"return loadstring('return os')()", "nonexistent global variable 'os'"},
+		{"return loadstring(string.dump(function() end))()", "attempt to call a nil value"},
+	},
+	"code for the next user (CVE-2022-24735, CVE-2025-46818)": {
+		{"getmetatable(setmetatable({},_G)).tostring=error", readonlyTable},
+		{"getmetatable(setmetatable({},string)).rep=error", readonlyTable},
+		{"rawset(getmetatable(setmetatable({},redis)),'call',1)", readonlyTable},
+		{"getmetatable(setmetatable({},getmetatable(_G))).__index=error", readonlyTable},
+		{"getmetatable('').__index.rep=error", readonlyTable},
+		{"local _,t=pairs(string) t.rep=error", readonlyTable},
+		{"table.foreach(_G,function(k,v) if k=='string' then v.rep=error end end)", readonlyTable},
+		{"setmetatable(cjson.null,{})", "table expected"},
+		{"setfenv(0,{})", "nonexistent global variable 'setfenv'"},
+	},
+	"overflows of integers (CVE-2024-31449, CVE-2025-46817, CVE-2020-14147)": {
+		{"return bit.tohex(65535,-2147483648)", "0000FFFF"},
+		{"return {unpack({1,2,3},-2,2147483647)}", "too many results"},
+		{"return {unpack({1,2,3},-2147483648,-2)}", "too many results"},
+		{"return struct.pack('>I2147483648','10')", "-ERR"},
+	},
+	"the parser and the collector (CVE-2024-46981, CVE-2025-46819, CVE-2025-49844)": {
+		{"local s=('='):rep(10000) return loadstring('return ['..s..'[x]'..s..']')()", "$1\r\nx"},
+		{"return {loadstring(('('):rep(10000))}", "*0"},
+		{"local n=0 return load(function() collectgarbage() n=n+1 return ({'return ','7'})[n] end)()", ":7"},
+		{"return newproxy(true)", "nonexistent global variable 'newproxy'"},
+	},
+	"bombs for cjson and cmsgpack (CVE-2022-24834)": {
+		{"local t={('x'):rep(1000)} for i=1,40 do t={t,t} end return cjson.encode(t)", "-ERR"},
+		{"local t={('x'):rep(1000)} for i=1,14 do t={t,t,t,t,t} end return cmsgpack.pack(t)", "-ERR"},
+		{"cjson.encode_sparse_array(false,0) return cjson.encode({[2^30]=1})", "-ERR"},
+		{"cjson.decode_max_depth(2^30) return cjson.decode(('['):rep(2e6))", "-ERR"},
+		{`return cmsgpack.unpack('\221\127\255\255\255')`, "-ERR"},
+	},
+	"replies that inject RESP": {
+		{`error('a\r\n+OK')`, "a  +OK"}, {`error({err='a\0\r\n+OK'})`, "-a"}, {`return {err='a\r\n+OK'}`, "a  +OK"},
+		{`return {ok='a\r\n+OK'}`, "a  +OK"}, {`return redis.error_reply('E a\r\n+OK')`, "a  +OK"},
+		{`return {big_number='1\r\n+OK'}`, "1  +OK"}, {`loadstring('error()','=a\r\n+OK')()`, "a  +OK"},
+		{`return _G['a\r\n+OK']`, "a  +OK"}, {`return 1 'a\r\n+OK'`, "a  +OK"},
+	},
+}
+
+// TestSandbox runs the corpus as scripts and as functions. Each gives one reply, and leaves nothing for the next client.
+func TestSandbox(t *testing.T) {
+	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, asFunction} {
+		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
+		whole := run(t, e, benign, Request{})
+		for class, scripts := range sandboxCorpus {
+			for _, s := range scripts {
+				got := run(t, e, s[0], Request{})
+				if _, rest := reply.Parse([]byte(got)); !strings.Contains(got, s[1]) || len(rest) > 0 {
+					t.Errorf("%s: %s answers %.200q, want %q", class, s[0], got, s[1])
+				}
+				if after := run(t, e, benign, Request{}); after != whole || e.Recovered() > 0 {
+					t.Fatalf("%s: after %s: %q and %d panics", class, s[0], after, e.Recovered())
+				}
+			}
+		}
+	}
+}
+
+func FuzzLibrary(f *testing.F) {
+	f.Add("local n=0 redis.register_function{function_name='f',flags={'no-writes'},callback=function(k) n=n+#k return n end}")
+	f.Add("local r=redis r.register_function('f',function() r.register_function('g',print) end)")
+	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
+	f.Fuzz(func(t *testing.T, code string) {
+		if l, err := e.ReadLibrary("#!lua name=l\n" + code); err == nil {
+			fcall(e, l, Request{Caller: &fake{tame: true}})
+		}
+		if e.Recovered() > 0 {
+			t.Fatal("a panic")
+		}
+	})
+}

@@ -88,7 +88,7 @@ func (m *vm) concatMeta(L *lua.LState) int {
 // failNamed raises an error about a value, named as the script names it.
 func (m *vm) failNamed(L *lua.LState, message string, kind byte, key string, v lua.LValue) {
 	name := ""
-	if p, ok := where(L, 1); ok && p.source == "@"+chunkName {
+	if p, ok := where(L, 1); ok && p.source == "@"+m.chunk {
 		name = m.names[nameKey{p.line, kind, key}]
 	}
 	m.fail(L, 1, message+named(name, v.Type().String()))

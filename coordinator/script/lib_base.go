@@ -104,11 +104,16 @@ func (m *vm) baseGetmetatable(L *lua.LState) int {
 // metatable is what scripts see as t's; that of a proxy is hidden.
 func (m *vm) metatable(t *lua.LTable) lua.LValue {
 	if _, ok := m.contents[t]; ok {
-		return lua.LNil
+		return t.Metatable.(*lua.LTable).RawGetString(shownMeta)
 	}
 	if meta, ok := t.Metatable.(*lua.LTable); ok {
 		if hidden := meta.RawGetString("__metatable"); hidden != lua.LNil {
 			return hidden
+		}
+		for proxy, inner := range m.contents { // the order is not seen
+			if inner == meta { // setmetatable was given a read-only table, which must stay so
+				return proxy
+			}
 		}
 	}
 	return t.Metatable

@@ -65,10 +65,13 @@ func (m *vm) strChar(L *lua.LState) int {
 	return 1
 }
 
+// strDump returns only the header of Lua's bytecode. As in Redis, no script can load bytecode.
 func (m *vm) strDump(L *lua.LState) int {
-	m.checkFunction(L, 1)
-	m.fail(L, 1, "unable to dump given function")
-	return 0
+	if m.checkFunction(L, 1).IsG {
+		m.fail(L, 1, "unable to dump given function")
+	}
+	L.Push(lua.LString("\x1bLuaQ\x00\x01\x04\b\x04\b\x00"))
+	return 1
 }
 
 func (m *vm) strGfind(L *lua.LState) int {

@@ -171,6 +171,11 @@ func (m *vm) countLive(limit int) int {
 	}
 	c.add(&m.keys.table)
 	c.add(&m.argv.table)
+	if m.host != nil && m.host.loading != nil {
+		for _, callback := range m.host.loading.callbacks {
+			c.add(callback)
+		}
+	}
 	c.stack(m.L)
 	for th, co := range m.threads {
 		c.add(co.fn)

@@ -28,9 +28,8 @@ type rewriter struct {
 	replies bool // a return statement here gives the script's reply
 }
 
-// rewriteChunk returns a chunk whose first function is the script, or if script is
-// false, what a script loads.
-func rewriteChunk(stmts []ast.Stmt, text, name string, script bool) (chunk []ast.Stmt, names varNames, err error) {
+// rewriteChunk returns a chunk whose first function is the one of stmts.
+func rewriteChunk(stmts []ast.Stmt, text, name string, kind chunkKind) (chunk []ast.Stmt, names varNames, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			se, ok := r.(syntaxError)
@@ -40,7 +39,8 @@ func rewriteChunk(stmts []ast.Stmt, text, name string, script bool) (chunk []ast
 			err = se
 		}
 	}()
-	w := &rewriter{replies: script, analysis: analysis{
+	w := &rewriter{replies: kind == scriptChunk, analysis: analysis{
+		kind:    kind,
 		chunk:   name,
 		uses:    make(map[*ast.IdentExpr]*binding),
 		decls:   make(map[any][]*binding),

@@ -12,6 +12,7 @@ const maxSyntaxDepth = 4000
 
 // analysis finds out, before anything is rewritten, which name means what.
 type analysis struct {
+	kind chunkKind
 	scopes
 	chunk   string
 	uses    map[*ast.IdentExpr]*binding

@@ -32,12 +32,13 @@ func (a Abort) Error() string { return "script aborted: " + a.Reason.Error() }
 // Unwrap returns the Caller's reason.
 func (a Abort) Unwrap() error { return a.Reason }
 
-// Request is one EVAL. Body nil means the cached script with this SHA.
+// Request is one EVAL or FCALL. It runs the Function, or else the Body, or else the cached script with this SHA.
 type Request struct {
+	Function   *Function
 	SHA, Body  []byte
 	Keys, Args [][]byte // not to be changed during the run: its strings are theirs
 	Caller     Caller
-	// ReadOnly is set for EVAL_RO. Run refuses scripts that declare writes; to
+	// ReadOnly is set for EVAL_RO and FCALL_RO. Run refuses scripts that declare writes; to
 	// refuse write commands is the Caller's.
 	ReadOnly bool
 	// Seed starts math.random; 0 is the sequence of a fresh redis-server.
@@ -63,7 +64,8 @@ func (r *Request) overrun() error {
 type run struct {
 	meter
 	req     *Request
-	resp    uint8 // protocol version of redis.call's replies
+	resp    uint8  // protocol version of redis.call's replies
+	chunk   string // what positions in the messages of the running code begin with
 	names   varNames
 	own     bool     // the error under way has a message of our own
 	raised  position // where it was raised
@@ -85,17 +87,21 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 		out.Error(err.(reply.Error))
 		return nil
 	}
-	if req.ReadOnly && c.flags&(Compat|NoWrites) == 0 {
+	name, flags := c.sha, c.flags
+	if f := req.Function; f != nil {
+		name, flags = f.Name, f.Flags
+	}
+	if req.ReadOnly && flags&(Compat|NoWrites) == 0 {
 		out.Error("ERR Can not execute a script with write flag using *_ro command.")
 		return nil
 	}
-	m := e.take()
+	m, pool := e.interpreter(req.Function != nil)
 	start, errs := len(out.Buf), out.Errs
 	m.begin(req, c)
-	m.execute(c, out)
+	m.execute(c, name, out)
 	ended := m.ended
 	m.finish()
-	e.give(m)
+	pool.give(m)
 	if isAbort(ended) {
 		out.Buf, out.Errs = out.Buf[:start], errs
 		return ended
@@ -115,14 +121,20 @@ func (m *vm) begin(req *Request, c *compiled) {
 		max = m.engine.opts.MaxSteps
 	}
 	m.meter.reset(max)
-	m.req, m.resp, m.names = req, reply.RESP2, c.names
+	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
 	m.own, m.raised, m.native = false, position{}, 0
 	m.random = newRand48(req.Seed)
-	m.keys.fill(m.L, req.Keys)
-	m.argv.fill(m.L, req.Args)
-	if m.script != c {
-		m.script, m.main = c, m.function(c.proto)
+}
+
+// callScript runs a script, and leaves its result on the stack.
+func callScript(m *vm, c *compiled) error {
+	m.keys.fill(m.L, m.req.Keys)
+	m.argv.fill(m.L, m.req.Args)
+	if m.last.script != c {
+		m.last.script, m.last.main = c, m.function(c.proto)
 	}
+	m.L.Push(m.last.main)
+	return m.L.PCall(0, 1, nil)
 }
 
 // keptBytes is how large the buffers are that an interpreter keeps between runs.
@@ -135,8 +147,10 @@ func (m *vm) finish() {
 	if len(m.threads) > 0 || m.ended != nil && !isAbort(m.ended) {
 		m.spoiled = true
 	}
-	m.keys.clear(len(m.req.Keys))
-	m.argv.clear(len(m.req.Args))
+	if m.host == nil {
+		m.keys.clear(len(m.req.Keys))
+		m.argv.clear(len(m.req.Args))
+	}
 	m.req, m.names, m.ended = nil, nil, nil
 	m.threads, m.stales = nil, nil
 	clear(m.args)
@@ -156,23 +170,28 @@ func (m *vm) finish() {
 	}
 }
 
-// execute runs the script and appends its reply.
-func (m *vm) execute(c *compiled, out *reply.Writer) {
+// execute runs the script or function with this name, and appends its reply.
+func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 	start := len(out.Buf)
 	defer func() {
 		if r := recover(); r != nil {
 			out.Buf = out.Buf[:start]
 			m.broken()
-			m.replyError(c, lua.LString(m.ended.Error()), out)
+			m.replyError(name, lua.LString(m.ended.Error()), out)
 		}
 	}()
-	m.L.Push(m.main)
-	if err := m.L.PCall(0, 1, nil); err != nil {
+	var err error
+	if m.host != nil {
+		err = m.host.call(m.req.Function, c)
+	} else {
+		err = callScript(m, c)
+	}
+	if err != nil {
 		v := m.caught(err)
 		if m.ended != nil {
 			v = lua.LString(m.ended.Error())
 		}
-		m.replyError(c, v, out)
+		m.replyError(name, v, out)
 		return
 	}
 	result := m.L.Get(-1)
@@ -224,22 +243,23 @@ func (m *vm) caught(err error) lua.LValue {
 	return api.Object
 }
 
-// replyError appends an error that the script did not catch.
-func (m *vm) replyError(c *compiled, v lua.LValue, out *reply.Writer) {
-	text, at := "ERR unknown error", m.raised
-	switch v := v.(type) {
-	case *lua.LTable:
-		if s, ok := toText(m.reading(v).RawGetString("err")); ok {
-			text = s
-		}
-	case lua.LString, lua.LNumber:
-		s, _ := toText(v)
-		text = "ERR " + s
-	default:
-		text = "ERR " + v.String()
-	}
-	if at.known {
-		text += " script: " + c.sha + ", on " + at.source + ":" + strconv.Itoa(at.line) + "."
+// replyError appends an error that the script or function with this name did not catch.
+func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
+	text := errorText(m, v)
+	if at := m.raised; at.known {
+		text += " script: " + name + ", on " + at.source + ":" + strconv.Itoa(at.line) + "."
 	}
 	out.Error(reply.Error(oneLine(text)))
+}
+
+// errorText returns the value of an error as a Redis error, with its code.
+func errorText(m *vm, v lua.LValue) string {
+	t, ok := v.(*lua.LTable)
+	if !ok {
+		return "ERR " + m.tostring(m.L, v)
+	}
+	if s, ok := toText(m.reading(t).RawGetString("err")); ok {
+		return s
+	}
+	return "ERR unknown error"
 }

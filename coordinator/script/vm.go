@@ -43,9 +43,12 @@ type vm struct {
 	panic      func(*lua.LState) // panicked
 	iterators  struct{ array, next *lua.LFunction }
 	keys, argv *words
-	script     *compiled // that of the last run
-	main       *lua.LFunction
-	spoiled    bool
+	last       struct { // the script of the last run
+		script *compiled
+		main   *lua.LFunction
+	}
+	host    *host // nil: it runs scripts, not functions
+	spoiled bool
 }
 
 type library map[string]lua.LGFunction
@@ -66,7 +69,8 @@ func newVM(e *Engine) *vm {
 	m.openStrings()
 	m.globals = m.protect(m.inside)
 	m.inside.RawSetString("_G", m.globals)
-	m.failUnknownGlobals()
+	m.failUnknown(m.inside)
+	m.globals.Metatable.(*lua.LTable).RawSetString(shownMeta, m.protect(m.inside.Metatable.(*lua.LTable)))
 	m.L.Env, m.L.G.Global = m.globals, m.globals
 	m.openHelpers()
 	m.trampoline, m.panic = m.L.NewFunction(m.enter), m.panicked
@@ -152,6 +156,9 @@ func (m *vm) openStrings() {
 	m.stringMeta = m.protect(shown)
 }
 
+// shownMeta is the field of a proxy's metatable that scripts see in its place.
+const shownMeta = "shown"
+
 // protect returns a table that reads as t and cannot be written.
 func (m *vm) protect(t *lua.LTable) *lua.LTable {
 	proxy := m.L.CreateTable(0, 0)
@@ -170,11 +177,11 @@ func (m *vm) refuseWrite(L *lua.LState) int {
 
 const readonlyTable = "Attempt to modify a readonly table"
 
-// failUnknownGlobals makes reading a global that is not there an error.
-func (m *vm) failUnknownGlobals() {
+// failUnknown makes it an error to read a global that t does not have.
+func (m *vm) failUnknown(t *lua.LTable) {
 	meta := m.L.CreateTable(0, 1)
 	meta.RawSetString("__index", m.L.NewFunction(m.unknownGlobal))
-	m.inside.Metatable = meta
+	t.Metatable = meta
 }
 
 func (m *vm) unknownGlobal(L *lua.LState) int {

@@ -12,7 +12,7 @@ import (
 )
 
 // Commands are the commands of this package.
-var Commands = slices.Concat(clusterCommands, troupeCommands, laterCommands, []session.Command{
+var Commands = slices.Concat(clusterCommands, functionCommands, troupeCommands, laterCommands, []session.Command{
 	{Row: &authRow, Run: auth},
 	{Row: &bgrewriteaofRow, Run: bgrewriteaof},
 	{Row: &bgsaveRow, Run: bgsave},
@@ -47,10 +47,6 @@ var Commands = slices.Concat(clusterCommands, troupeCommands, laterCommands, []s
 	{Row: &configSetRow, Run: configSet, Here: configSetHere},
 	{Row: &debugRow, Run: debug, Here: debugHere, Wide: debugIsWide},
 	{Row: &echoRow, Run: echo},
-	{Row: &functionRow},
-	{Row: &functionFlushRow, Run: functionFlush},
-	{Row: &functionHelpRow, Run: functionHelp},
-	{Row: &functionListRow, Run: functionList},
 	{Row: &helloRow, Run: hello},
 	{Row: &infoRow, Run: info, Here: infoHere, Wide: wantsTotals},
 	{Row: &lastsaveRow, Run: lastsave},
@@ -80,7 +76,7 @@ var Commands = slices.Concat(clusterCommands, troupeCommands, laterCommands, []s
 	{Row: &scriptExistsRow, Run: scriptExists, Here: scriptExistsHere},
 	{Row: &scriptFlushRow, Run: scriptFlush, Here: scriptFlushHere, InTurn: true},
 	{Row: &scriptHelpRow, Run: scriptHelp},
-	{Row: &scriptKillRow, Run: scriptKill, Here: scriptKillHere},
+	{Row: &scriptKillRow, Run: scriptKill.run, Here: scriptKill.here},
 	{Row: &scriptLoadRow, Run: scriptLoad, Here: scriptLoadHere, InTurn: true},
 	{Row: &selectRow, Run: selectDB},
 	{Row: &shutdownRow, Run: shutdown},

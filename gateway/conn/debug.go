@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -70,6 +69,8 @@ var debugHelpLines = []string{
 	"    Turns all keys into what an RDB file has of them, in memory, and back.",
 	"SET-ACTIVE-EXPIRE <0|1>",
 	"    Whether expired keys are removed before anybody asks for them.",
+	"SET-DISABLE-DENY-SCRIPTS <0|1>",
+	"    Whether scripts may call DEBUG.",
 	"SLEEP <seconds>",
 	"    Makes this connection wait; in a transaction all that need its keys or its event loop.",
 }
@@ -87,7 +88,7 @@ func debug(s *session.Session, r *session.LocalCall) {
 		runProgram(s, r, debugDigestName)
 	case n == 3 && is(r, 1, "error"):
 		r.Out.Error(reply.Error(oneLine(r.Args[2])))
-	case n == 3 && (is(r, 1, "set-active-expire") || is(r, 1, "pause-cron")), n == 2 && is(r, 1, "loadaof"):
+	case n == 3 && isSwitch(r.Args[1]), n == 2 && is(r, 1, "loadaof"):
 		debugEverywhere(s, r)
 	case n == 3 && is(r, 1, packedThreshold):
 		if _, ok := parseThreshold(r.Args[2]); !ok {
@@ -96,13 +97,7 @@ func debug(s *session.Session, r *session.LocalCall) {
 		}
 		debugEverywhere(s, r)
 	case is(r, 1, "reload"):
-		if slices.ContainsFunc(r.Args[2:], func(w []byte) bool {
-			return !sameWord(w, "merge") && !sameWord(w, "noflush") && !sameWord(w, "nosave")
-		}) {
-			r.Out.Error(errReload)
-			return
-		}
-		debugEverywhere(s, r)
+		debugReload(s, r)
 	case n == 3 && is(r, 1, "log"):
 		slog.Warn("DEBUG LOG", "message", string(r.Args[2]))
 		r.Out.OK()
@@ -132,9 +127,34 @@ func runProgram(s *session.Session, r *session.LocalCall, name string) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
 }
 
+// isSwitch tells whether a subcommand turns something on or off, on all nodes.
+func isSwitch(word []byte) bool {
+	return sameWord(word, "set-active-expire") || sameWord(word, "pause-cron") || sameWord(word, "set-disable-deny-scripts")
+}
+
+func debugReload(s *session.Session, r *session.LocalCall) {
+	var merge, noFlush bool
+	for i := 2; i < len(r.Args); i++ {
+		switch {
+		case is(r, i, "merge"):
+			merge = true
+		case is(r, i, "noflush"):
+			noFlush = true
+		case !is(r, i, "nosave"):
+			r.Out.Error(errReload)
+			return
+		}
+	}
+	if noFlush && !merge && functionsOf(s, r).Len() > 0 {
+		r.Out.Error("ERR Error trying to load the RDB dump: its libraries of functions are there already, and MERGE was not given")
+		return
+	}
+	debugEverywhere(s, r)
+}
+
 // debugIsWide: what concerns keys is for all nodes.
 func debugIsWide(args [][]byte) bool {
-	return len(args) == 3 && (sameWord(args[1], "set-active-expire") || sameWord(args[1], "pause-cron") || sameWord(args[1], packedThreshold)) || len(args) > 1 && (sameWord(args[1], "reload") || sameWord(args[1], "loadaof"))
+	return len(args) == 3 && (isSwitch(args[1]) || sameWord(args[1], packedThreshold)) || len(args) > 1 && (sameWord(args[1], "reload") || sameWord(args[1], "loadaof"))
 }
 
 func debugEverywhere(s *session.Session, r *session.LocalCall) {
@@ -157,6 +177,10 @@ func debugHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 func debugShards(srv *session.Server, args [][]byte) {
 	if sameWord(args[1], "set-active-expire") {
 		setActiveExpire(srv, leadingInt(args[2]) != 0)
+		return
+	}
+	if sameWord(args[1], "set-disable-deny-scripts") {
+		srv.Env.ScriptsDebug.Store(leadingInt(args[2]) != 0)
 		return
 	}
 	if sameWord(args[1], "pause-cron") {

@@ -1,119 +1,191 @@
 package conn
 
 import (
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var functionRow = command.Row{
-	Name:       "function",
-	Number:     89,
-	Group:      command.GroupScripting,
-	Since:      "7.0.0",
-	Summary:    "Keeps libraries of functions",
-	Complexity: "Depends on the subcommand",
-	Arity:      -2,
-	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&functionFlushRow,
-		&functionHelpRow,
-		&functionListRow,
-	},
+var functionCommands = []session.Command{
+	{Row: &functionRow},
+	{Row: &functionDeleteRow, Run: functionDelete, Here: functionVersionHere, InTurn: true},
+	{Row: &functionDumpRow, Run: functionDump},
+	{Row: &functionFlushRow, Run: functionFlush, Here: functionVersionHere, InTurn: true},
+	{Row: &functionHelpRow, Run: functionHelp},
+	{Row: &functionKillRow, Run: functionKill.run, Here: functionKill.here},
+	{Row: &functionListRow, Run: functionList},
+	{Row: &functionLoadRow, Run: functionLoad, Here: functionVersionHere, InTurn: true},
+	{Row: &functionRestoreRow, Run: functionRestore, Here: functionVersionHere, InTurn: true},
+	{Row: &functionStatsRow, Run: functionStats, Here: functionStatsHere},
 }
 
-var functionFlushRow = command.Row{
-	Name:       "flush",
-	Number:     90,
-	Group:      command.GroupScripting,
-	Since:      "7.0.0",
-	Summary:    "Removes all libraries",
-	Complexity: "O(N), N the functions removed",
-	Arity:      -2,
-	Flags:      command.Write | command.NoScript,
-	ACL:        command.CatScripting,
-	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
-	Route:      command.RouteLocal,
-	Args: []command.Arg{
-		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
-			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC"},
-			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC"},
-		}},
-	},
-}
-
-var functionHelpRow = command.Row{
-	Name:       "help",
-	Number:     91,
-	Group:      command.GroupScripting,
-	Since:      "7.0.0",
-	Summary:    "What FUNCTION can do",
-	Complexity: "O(1)",
-	Arity:      2,
-	Flags:      command.Loading | command.Stale,
-	ACL:        command.CatScripting,
-	Route:      command.RouteLocal,
-}
-
-var functionListRow = command.Row{
-	Name:       "list",
-	Number:     92,
-	Group:      command.GroupScripting,
-	Since:      "7.0.0",
-	Summary:    "The libraries and their functions",
-	Complexity: "O(N), N the functions",
-	Arity:      -2,
-	Flags:      command.NoScript,
-	ACL:        command.CatScripting,
-	Tips:       []string{"nondeterministic_output_order"},
-	Route:      command.RouteLocal,
-	Args: []command.Arg{
-		{Name: "library-name-pattern", Type: command.ArgString, Token: "LIBRARYNAME", Optional: true},
-		{Name: "withcode", Type: command.ArgPureToken, Token: "WITHCODE", Optional: true},
-	},
-}
-
-// There are no functions yet, so that emptying and listing them is all that can be
-// done, and done truly.
-
-const errFlushOption reply.Error = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
+// luaEngine is the name of the only engine.
+const luaEngine = "LUA"
 
 var functionHelpLines = []string{
-	"FLUSH [ASYNC|SYNC]",
-	"    Removes all libraries. There are none yet.",
+	"LOAD [REPLACE] <code>",
+	"    Adds a library, for all nodes. Its first line names it: #!lua name=<library>",
+	"DELETE <library>",
+	"    Removes a library and its functions.",
 	"LIST [LIBRARYNAME <pattern>] [WITHCODE]",
-	"    The libraries and their functions. There are none yet.",
-}
-
-func functionFlush(_ *session.Session, r *session.LocalCall) {
-	switch {
-	case len(r.Args) > 3:
-		r.Out.Error(badSubcommand("FUNCTION", r.Args[1]))
-	case len(r.Args) == 3 && !is(r, 2, "sync") && !is(r, 2, "async"):
-		r.Out.Error(errFlushOption)
-	default:
-		r.Out.OK()
-	}
+	"    The libraries and their functions.",
+	"STATS",
+	"    The function that has run for the longest time, on any node, and how many there are.",
+	"KILL",
+	"    Ends the functions that run for longer than busy-reply-threshold, or if none",
+	"    does, the one that runs for the longest; but none that has written.",
+	"FLUSH [ASYNC|SYNC]",
+	"    Removes all libraries. Both modes are the same, as this takes no time.",
+	"DUMP",
+	"    All libraries, as FUNCTION RESTORE takes them, here or in a Redis.",
+	"RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+	"    Adds the libraries of a payload. FLUSH removes all others, REPLACE those of the same",
+	"    names; APPEND, the default, fails if there are such.",
 }
 
 func functionHelp(_ *session.Session, r *session.LocalCall) { help(r, functionHelpLines) }
 
-func functionList(_ *session.Session, r *session.LocalCall) {
-	var code, name bool
+// functionsOf returns the libraries as a call sees them.
+func functionsOf(s *session.Session, r *session.LocalCall) *script.Functions {
+	if r.Tx != nil {
+		return r.Tx.Functions()
+	}
+	return s.Server.Env.Scripts.Functions()
+}
+
+func functionDump(s *session.Session, r *session.LocalCall) {
+	r.Out.Bulk(rdb.LibrariesPayload(functionsOf(s, r).Codes()))
+}
+
+func functionList(s *session.Session, r *session.LocalCall) {
+	var code, named bool
+	libraries := slices.Clone(functionsOf(s, r).Libraries)
 	for i := 2; i < len(r.Args); i++ {
 		switch {
 		case !code && is(r, i, "withcode"):
 			code = true
-		case !name && is(r, i, "libraryname"):
+		case !named && is(r, i, "libraryname"):
 			if i++; i == len(r.Args) {
 				r.Out.Error("ERR library name argument was not given")
 				return
 			}
-			name = true
+			named = true
+			libraries = slices.DeleteFunc(libraries, func(l *script.Library) bool { return !glob.Match(r.Args[i], []byte(l.Name), true) })
 		default:
 			r.Out.Error(reply.Error("ERR Unknown argument " + oneLine(r.Args[i])))
 			return
 		}
 	}
-	r.Out.Array(0)
+	r.Out.Array(len(libraries))
+	for _, l := range libraries {
+		writeLibrary(r.Out, l, code)
+	}
+}
+
+func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
+	if code {
+		w.Map(4)
+	} else {
+		w.Map(3)
+	}
+	writeTexts(w, "library_name", l.Name, "engine", luaEngine, "functions")
+	w.Array(len(l.Functions))
+	for _, f := range l.Functions {
+		w.Map(3)
+		if writeTexts(w, "name", f.Name, "description"); f.Description == nil {
+			w.Null()
+		} else {
+			w.BulkString(*f.Description)
+		}
+		w.BulkString("flags")
+		flags := f.Flags.Names()
+		w.Set(len(flags))
+		for _, name := range flags {
+			w.Simple(name)
+		}
+	}
+	if code {
+		writeTexts(w, "library_code", l.Code)
+	}
+}
+
+func writeTexts(w *reply.Writer, texts ...string) {
+	for _, text := range texts {
+		w.BulkString(text)
+	}
+}
+
+// functionStats shows the function that has run for the longest time, on any node that answers.
+func functionStats(s *session.Session, r *session.LocalCall) {
+	if busy := s.Server.Env.Running.BusyWith(); busy == saga.EvalScript {
+		r.Out.Error(busy.Busy())
+		return
+	}
+	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+		call, millis := s.Server.Env.Running.Function()
+		for _, t := range a {
+			if other, longer := readFunctionCall(t.Reply); other != nil && longer >= millis {
+				call, millis = other, longer
+			}
+		}
+		w, set := r.Out, functionsOf(s, r)
+		w.Map(2)
+		if w.BulkString("running_script"); call == nil {
+			w.Null()
+		} else {
+			w.Map(3)
+			writeTexts(w, "name", call.Name, "command")
+			w.Array(len(call.Words))
+			for _, word := range call.Words {
+				w.Bulk(word)
+			}
+			w.BulkString("duration_ms")
+			w.Int(millis)
+		}
+		w.BulkString("engines")
+		w.Map(1)
+		w.BulkString(luaEngine)
+		w.Map(2)
+		w.BulkString("libraries_count")
+		w.Int(int64(len(set.Libraries)))
+		w.BulkString("functions_count")
+		w.Int(int64(set.Len()))
+	})
+}
+
+// functionStatsHere replies with the milliseconds, the name and the words of this node's oldest call, or with an empty array.
+func functionStatsHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	call, millis := srv.Env.Running.Function()
+	if call == nil {
+		w.Array(0)
+		return
+	}
+	w.Array(2 + len(call.Words))
+	w.Int(millis)
+	w.BulkString(call.Name)
+	for _, word := range call.Words {
+		w.Bulk(word)
+	}
+}
+
+func readFunctionCall(answer []byte) (call *saga.FunctionCall, millis int64) {
+	if answer == nil {
+		return nil, 0
+	}
+	reply.Elements(answer, func(v reply.Value) {
+		switch {
+		case v.Kind == ':':
+			millis = v.Int
+		case call == nil:
+			call = &saga.FunctionCall{Name: string(v.Bulk)}
+		default:
+			call.Words = append(call.Words, v.Bulk)
+		}
+	})
+	return call, millis
 }

@@ -70,7 +70,7 @@ func memorySection(w *report) {
 	m := w.memory()
 	used, rss, peak := m.used, m.resident, m.peak
 	limit := w.srv.Limits.Load().MaxMemory
-	system := process.SystemBytes()
+	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
 	w.fields(
 		"used_memory", used, "used_memory_human", human(used),
 		"used_memory_rss", rss, "used_memory_rss_human", human(rss),
@@ -80,6 +80,8 @@ func memorySection(w *report) {
 		"used_memory_dataset_perc", percent(w.own.Used, used),
 		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
 		"total_system_memory", system, "total_system_memory_human", human(system),
+		"number_of_cached_scripts", scripts.Len(), "number_of_functions", scripts.Functions().Len(),
+		"number_of_libraries", len(scripts.Functions().Libraries),
 		"maxmemory", limit, "maxmemory_human", human(limit),
 		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
 		"mem_not_counted_for_evict", 0,

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/conn"
 	"github.com/troupedb/troupe/gateway/session"
@@ -155,7 +156,7 @@ func TestStopEndsScripts(t *testing.T) {
 	other.writeForEver(c)
 	g.Node.Env.Running.End()
 	c.killed()
-	if n, _ := g.Node.Env.Running.Kill(); n != 0 {
+	if n, _ := g.Node.Env.Running.Kill(saga.EvalScript); n != 0 {
 		t.Errorf("%d scripts run on", n)
 	}
 }

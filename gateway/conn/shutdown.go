@@ -64,7 +64,7 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 	case abort:
 		abortShutdown(s)
 	case !o.NoSave && s.Server.Env.Running.Busy():
-		r.Out.Error(reply.ErrBusyScript)
+		r.Out.Error(s.Server.Env.Running.BusyWith().Busy())
 	default:
 		answer := s.Postpone()
 		s.Server.Shutdown.Begin(o, func(why reply.Error) {

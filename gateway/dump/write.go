@@ -38,6 +38,9 @@ func NewWriter(out io.Writer, version string, compress bool) *Writer {
 	return w
 }
 
+// Libraries writes the code of libraries of functions. It must be called before Add.
+func (w *Writer) Libraries(codes []string) { w.file.Libraries(codes) }
+
 // Keys returns how many keys were written.
 func (w *Writer) Keys() int { return w.keys }
 

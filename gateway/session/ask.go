@@ -24,7 +24,8 @@ import (
 // topicAsk is the topic of these questions.
 const topicAsk peer.Topic = 'A'
 
-// askPatience is how long answers are waited for.
+// askPatience is how long answers are waited for. It is longer than a lease lasts (catalog.DownAfter), which FUNCTION LOAD
+// relies on.
 const askPatience = 3 * time.Second
 
 // HereHandler runs this node's part of a command for another node, on an event loop. It must not keep args.

@@ -16,17 +16,14 @@ import (
 
 const busyName = "~busy"
 
-// ~busy <node> <0|1> tells whether a node runs slow scripts.
+// ~busy <node> <kind> tells which saga.ScriptKind of slow scripts a node runs.
 var busyRow = command.Row{
 	Name: busyName, Number: 411, Group: command.GroupScripting, Arity: 3,
 	Flags: command.Internal, Route: command.RouteLocal,
 }
 
-func tellBusy(srv *Server, busy bool) {
-	cmd, d, word := srv.Env.Find(busyName), srv.Env.Where.Load(), "0"
-	if busy {
-		word = "1"
-	}
+func tellBusy(srv *Server, busy saga.ScriptKind) {
+	cmd, d, word := srv.Env.Find(busyName), srv.Env.Where.Load(), strconv.Itoa(int(busy))
 	others := slices.DeleteFunc(srv.Others(), func(n directory.Number) bool { return d.Lacks(n, cmd.Number) })
 	srv.Ask(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(word)}, nil, func(Answers) {})
 }
@@ -34,7 +31,8 @@ func tellBusy(srv *Server, busy bool) {
 func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 3 {
 		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= directory.MaxMembers {
-			srv.Env.Running.Elsewhere(directory.Number(node), string(args[2]) == "1")
+			kind, _ := num.ParseInt(args[2])
+			srv.Env.Running.Elsewhere(directory.Number(node), saga.ScriptKind(kind))
 		}
 	}
 	w.OK()
@@ -45,7 +43,18 @@ func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
 func ran(srv *Server, calls []saga.ScriptCall) {
 	tracks := srv.Limits.Load().Slow.Tracks
 	for i := range calls {
+		if calls[i].Error != nil {
+			srv.Stats.Errors.Add(1)
+			srv.Calls.countErrors(calls[i].Error)
+		}
+		if calls[i].Cmd == nil {
+			continue
+		}
 		c := &srv.Calls.byID[calls[i].Cmd.ID]
+		if calls[i].Rejected {
+			c.rejected.Add(1)
+			continue
+		}
 		c.note(c.average(), 1, tracks)
 		c.calls.Add(1)
 		if calls[i].Args != nil {

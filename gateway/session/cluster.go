@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/script"
 )
 
 // Cluster is what commands need of the cluster beyond the directory. Methods that take a context wait
@@ -69,6 +70,13 @@ type Library interface {
 	FlushScripts(ctx context.Context) (epoch uint64, err error)
 	// Script returns the text of a script by its SHA1 in lower case. It does not wait.
 	Script(sha string) (body string, ok bool)
+}
+
+// Functions is what a Cluster implements that keeps libraries of functions.
+type Functions interface {
+	// SwapFunctions makes next the version of the cluster's libraries that follows was. It is false if another one
+	// has followed already. Each node gets them soon (Env.Scripts.SetFunctions), and before its lease is renewed.
+	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }
 
 // Unknown stands for a number in a ClusterStatus that nobody could tell.

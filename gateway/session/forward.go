@@ -217,7 +217,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	case f.dir.Lacks(assigned.Owner, r.cmd.Number):
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
-		return reply.ErrBusyScript, false
+		return srv.Env.Running.BusyWith().Busy(), false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)
 	case w.fenced:

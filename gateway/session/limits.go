@@ -98,7 +98,7 @@ func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
 // room is decided then for all that it does.
 func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
 	l := s.input.settings
-	if l.MaxMemory > 0 {
+	if s.router.full = false; l.MaxMemory > 0 {
 		r := &s.router
 		r.full = full(s.Server, r.owned)
 		if s.posts.stale.some.Load() {
@@ -286,7 +286,7 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 // refused until they end. It is called a few times a second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
 	for _, slow := range srv.Env.Running.Tick(now, srv.Limits.Load().BusyMillis) {
-		slog.Warn("slow script: SCRIPT KILL ends it", "client", slow.Client, "millis", slow.Millis)
+		slog.Warn("slow script: "+slow.Kind.Killer()+" ends it", "client", slow.Client, "millis", slow.Millis)
 	}
 	if busy, tell := srv.Env.Running.News(); tell {
 		tellBusy(srv, busy)

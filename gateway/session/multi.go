@@ -152,9 +152,9 @@ func countQueue(s *Session, queue []saga.Queued, db int) {
 }
 
 // flags returns the flags that any of the commands has.
-func (q *queue) flags() (all command.Flag) {
+func (q *queue) flags(env *saga.Env) (all command.Flag) {
 	for i := range q.commands {
-		all |= q.commands[i].Cmd.Flags
+		all |= env.FlagsOf(q.commands[i].Cmd, q.commands[i].Args)
 	}
 	return all
 }
@@ -167,10 +167,11 @@ func refusal(s *Session, q *queue) reply.Error {
 	}
 	for i := range q.commands {
 		c := &q.commands[i]
-		if c.Cmd.Flags&command.DenyOOM != 0 && lacksRoom(s, c.Cmd, c.Args) {
+		flags := s.Server.Env.FlagsOf(c.Cmd, c.Args)
+		if flags&command.DenyOOM != 0 && lacksRoom(s, c.Cmd, c.Args) {
 			return errOOM
 		}
-		if why := forbids(s.Server, l, c.Cmd.Flags); why != "" {
+		if why := forbids(s.Server, l, flags); why != "" {
 			return why
 		}
 	}

@@ -101,9 +101,9 @@ func (p *pause) holds(s *Session, args [][]byte) bool {
 	if err != "" || info.FullName == "client|unpause" {
 		return false
 	}
-	flags := info.Flags
+	flags := s.Server.Env.FlagsOf(info, args)
 	if info.Row == &execRow && s.tx.queue != nil {
-		flags |= s.tx.queue.flags()
+		flags |= s.tx.queue.flags(s.Server.Env)
 	}
 	return !p.writes || flags&(command.Write|command.MayReplicate) != 0
 }

@@ -162,7 +162,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	case s.Server.loading.why.Load() != nil && awaits(info):
 		return info, s.Server.Loading()
 	case s.Server.Env.Running.Busy() && info.Flags&command.AllowBusy == 0:
-		return info, reply.ErrBusyScript
+		return info, s.Server.Env.Running.BusyWith().Busy()
 	case s.input.settings.scarce():
 		return info, scarce(s, info, args)
 	}

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -24,10 +26,12 @@ func (srv *Server) wide(cmd *command.Info, args [][]byte) bool {
 	return c.Here != nil && (c.Wide == nil || c.Wide(args))
 }
 
-// postpone returns the commands of a transaction that concern all nodes, if there are other nodes.
+// postpone returns the commands of a transaction that concern all nodes, if there are other nodes or one of them
+// writes: libraries must not change for a transaction that may still be undone.
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
-	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 {
+	writes := func(q saga.Queued) bool { return q.Cmd.Route == command.RouteLocal && q.Cmd.Flags&command.Write != 0 }
+	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 && !slices.ContainsFunc(queue, writes) {
 		return nil
 	}
 	for i := range queue {

@@ -20,13 +20,19 @@ func AppendFooter(value []byte) []byte {
 	return binary.LittleEndian.AppendUint64(value, checksum(0, value))
 }
 
+// hasFooter tells whether a payload ends with a known version and its checksum.
+func hasFooter(payload []byte) bool {
+	end := len(payload) - footerBytes
+	return end >= 0 && known(int(binary.LittleEndian.Uint16(payload[end:]))) &&
+		binary.LittleEndian.Uint64(payload[end+2:]) == checksum(0, payload[:end+2])
+}
+
 // ReadPayload reads the payload of DUMP as the value of a key, of any version that Read takes too. It gives take the
 // operations for it, in parts, each of which may have an Import of its own. take returns the memory for the next one,
 // or nil. What take gets is right only if there is no error in the end. Who reads a payload again, which had none, says so.
 func ReadPayload(payload []byte, key *keyspace.Entry, cfg *engine.Config, again bool, take func(ops []byte) (next []byte)) error {
 	end := len(payload) - footerBytes
-	if !again && (end < 1 || !known(int(binary.LittleEndian.Uint16(payload[end:]))) ||
-		binary.LittleEndian.Uint64(payload[end+2:]) != checksum(0, payload[:end+2])) {
+	if !again && (end < 1 || !hasFooter(payload)) {
 		return ErrFooter
 	}
 	d := decoder{source: source{buf: payload[:end]}, output: output{Entry: *key, cfg: cfg, strict: !again}}

@@ -42,6 +42,7 @@ type Summary struct {
 	Empty      int // left out: collections without elements, which an old Redis may have written
 	Bytes      int64
 	Properties map[string]string
+	Libraries  []string // the code of libraries of functions
 }
 
 // Error tells where a file or a payload is wrong.
@@ -158,7 +159,7 @@ func (r *reader) next() bool {
 	case opFrequency:
 		r.often = int(r.byte())
 	case opFunction, opOldFunction:
-		r.fail("a library of functions, which %w", ErrNotThere)
+		r.Libraries = appendLibrary(r.Libraries, &r.decoder, op)
 	case opModuleAux:
 		r.fail("data of the module %s, which %w", moduleName(r.length()), ErrNotThere)
 	default:

@@ -251,7 +251,7 @@ func TestOversize(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Tick()
-	for range 8 {
+	for range MaxSnapshot/(MaxProposal/2) + 4 {
 		for r.HasReady() {
 			rd := r.Ready()
 			if err := log.Save(0, rd.Save); err != nil {

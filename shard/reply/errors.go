@@ -35,7 +35,6 @@ const (
 	ErrSameObject    Error = "ERR source and destination objects are the same"
 	ErrInternal      Error = "ERR internal error: the command failed and may have been carried out in part"
 	ErrNoAuth        Error = "NOAUTH Authentication required."
-	ErrBusyScript    Error = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 	ErrNoScript      Error = "NOSCRIPT No matching script. Please use EVAL."
 	ErrExecAbort     Error = "EXECABORT Transaction discarded because of previous errors."
 	ErrTimeoutNum    Error = "ERR timeout is not a float or out of range"

@@ -43,3 +43,6 @@ func DecodeCatalogSnapshot(b []byte) (*CatalogSnapshot, error) {
 	}
 	return s, nil
 }
+
+// Size returns how many bytes the message takes when it is encoded.
+func (f *CatalogFunctions) Size() int { return proto.Size(f) }

@@ -44,6 +44,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Settings
 	//	*CatalogEntry_ScriptLoad
 	//	*CatalogEntry_ScriptFlush
+	//	*CatalogEntry_FunctionSwap
 	//	*CatalogEntry_Balance
 	//	*CatalogEntry_CopyAdd
 	//	*CatalogEntry_CopyDrop
@@ -236,6 +237,15 @@ func (x *CatalogEntry) GetScriptFlush() *CatalogScriptFlush {
 	return nil
 }
 
+func (x *CatalogEntry) GetFunctionSwap() *CatalogFunctionSwap {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_FunctionSwap); ok {
+			return x.FunctionSwap
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetBalance() *CatalogBalance {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_Balance); ok {
@@ -372,6 +382,10 @@ type CatalogEntry_ScriptFlush struct {
 	ScriptFlush *CatalogScriptFlush `protobuf:"bytes,16,opt,name=script_flush,json=scriptFlush,proto3,oneof"`
 }
 
+type CatalogEntry_FunctionSwap struct {
+	FunctionSwap *CatalogFunctionSwap `protobuf:"bytes,55,opt,name=function_swap,json=functionSwap,proto3,oneof"`
+}
+
 type CatalogEntry_Balance struct {
 	Balance *CatalogBalance `protobuf:"bytes,17,opt,name=balance,proto3,oneof"`
 }
@@ -433,6 +447,8 @@ func (*CatalogEntry_Settings) isCatalogEntry_Change() {}
 func (*CatalogEntry_ScriptLoad) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_ScriptFlush) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_FunctionSwap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Balance) isCatalogEntry_Change() {}
 
@@ -1464,6 +1480,260 @@ func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
+// CatalogFunctionSwap replaces the libraries of functions, if they are still of this version.
+type CatalogFunctionSwap struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// A random number, by which an entry that comes twice is known.
+	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// All libraries, by name. One without code stays as it is.
+	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogFunctionSwap) Reset() {
+	*x = CatalogFunctionSwap{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogFunctionSwap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogFunctionSwap) ProtoMessage() {}
+
+func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
+func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *CatalogFunctionSwap) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CatalogFunctionSwap) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CatalogFunctionSwap) GetLibraries() []*CatalogLibrary {
+	if x != nil {
+		return x.Libraries
+	}
+	return nil
+}
+
+// CatalogFunctions is the libraries of functions.
+type CatalogFunctions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of swaps so far, and the ids of the last ones.
+	Version       uint64            `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Swaps         []uint64          `protobuf:"varint,2,rep,packed,name=swaps,proto3" json:"swaps,omitempty"`
+	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogFunctions) Reset() {
+	*x = CatalogFunctions{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogFunctions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogFunctions) ProtoMessage() {}
+
+func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
+func (*CatalogFunctions) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CatalogFunctions) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CatalogFunctions) GetSwaps() []uint64 {
+	if x != nil {
+		return x.Swaps
+	}
+	return nil
+}
+
+func (x *CatalogFunctions) GetLibraries() []*CatalogLibrary {
+	if x != nil {
+		return x.Libraries
+	}
+	return nil
+}
+
+type CatalogLibrary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Code  []byte                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	// What the code registers, in its order. So a node knows the functions without running it.
+	Functions     []*CatalogFunction `protobuf:"bytes,3,rep,name=functions,proto3" json:"functions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogLibrary) Reset() {
+	*x = CatalogLibrary{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogLibrary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogLibrary) ProtoMessage() {}
+
+func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
+func (*CatalogLibrary) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CatalogLibrary) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *CatalogLibrary) GetCode() []byte {
+	if x != nil {
+		return x.Code
+	}
+	return nil
+}
+
+func (x *CatalogLibrary) GetFunctions() []*CatalogFunction {
+	if x != nil {
+		return x.Functions
+	}
+	return nil
+}
+
+type CatalogFunction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Described     bool                   `protobuf:"varint,2,opt,name=described,proto3" json:"described,omitempty"`
+	Description   []byte                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	Flags         uint32                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogFunction) Reset() {
+	*x = CatalogFunction{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogFunction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogFunction) ProtoMessage() {}
+
+func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
+func (*CatalogFunction) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CatalogFunction) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *CatalogFunction) GetDescribed() bool {
+	if x != nil {
+		return x.Described
+	}
+	return false
+}
+
+func (x *CatalogFunction) GetDescription() []byte {
+	if x != nil {
+		return x.Description
+	}
+	return nil
+}
+
+func (x *CatalogFunction) GetFlags() uint32 {
+	if x != nil {
+		return x.Flags
+	}
+	return 0
+}
+
 // CatalogBalance stops moves that only make shares even, or lets them go on.
 type CatalogBalance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1474,7 +1744,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1756,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1769,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -1520,7 +1790,7 @@ type CatalogProcess struct {
 
 func (x *CatalogProcess) Reset() {
 	*x = CatalogProcess{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1802,7 @@ func (x *CatalogProcess) String() string {
 func (*CatalogProcess) ProtoMessage() {}
 
 func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1815,7 @@ func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogProcess.ProtoReflect.Descriptor instead.
 func (*CatalogProcess) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogProcess) GetId() []byte {
@@ -1577,7 +1847,7 @@ type CatalogCopyAdd struct {
 
 func (x *CatalogCopyAdd) Reset() {
 	*x = CatalogCopyAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1859,7 @@ func (x *CatalogCopyAdd) String() string {
 func (*CatalogCopyAdd) ProtoMessage() {}
 
 func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1872,7 @@ func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyAdd.ProtoReflect.Descriptor instead.
 func (*CatalogCopyAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogCopyAdd) GetOwner() *CatalogProcess {
@@ -1647,7 +1917,7 @@ type CatalogCopyDrop struct {
 
 func (x *CatalogCopyDrop) Reset() {
 	*x = CatalogCopyDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1929,7 @@ func (x *CatalogCopyDrop) String() string {
 func (*CatalogCopyDrop) ProtoMessage() {}
 
 func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1942,7 @@ func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyDrop.ProtoReflect.Descriptor instead.
 func (*CatalogCopyDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogCopyDrop) GetOwner() *CatalogProcess {
@@ -1717,7 +1987,7 @@ type CatalogCovered struct {
 
 func (x *CatalogCovered) Reset() {
 	*x = CatalogCovered{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1999,7 @@ func (x *CatalogCovered) String() string {
 func (*CatalogCovered) ProtoMessage() {}
 
 func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +2012,7 @@ func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCovered.ProtoReflect.Descriptor instead.
 func (*CatalogCovered) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogCovered) GetOwner() *CatalogProcess {
@@ -1783,7 +2053,7 @@ type CatalogTakeOver struct {
 
 func (x *CatalogTakeOver) Reset() {
 	*x = CatalogTakeOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +2065,7 @@ func (x *CatalogTakeOver) String() string {
 func (*CatalogTakeOver) ProtoMessage() {}
 
 func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +2078,7 @@ func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeOver.ProtoReflect.Descriptor instead.
 func (*CatalogTakeOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogTakeOver) GetDead() *CatalogProcess {
@@ -1864,7 +2134,7 @@ type CatalogRaise struct {
 
 func (x *CatalogRaise) Reset() {
 	*x = CatalogRaise{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1876,7 +2146,7 @@ func (x *CatalogRaise) String() string {
 func (*CatalogRaise) ProtoMessage() {}
 
 func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1889,7 +2159,7 @@ func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaise.ProtoReflect.Descriptor instead.
 func (*CatalogRaise) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogRaise) GetLevel() uint32 {
@@ -1920,7 +2190,7 @@ type CatalogRest struct {
 
 func (x *CatalogRest) Reset() {
 	*x = CatalogRest{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2202,7 @@ func (x *CatalogRest) String() string {
 func (*CatalogRest) ProtoMessage() {}
 
 func (x *CatalogRest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2215,7 @@ func (x *CatalogRest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRest.ProtoReflect.Descriptor instead.
 func (*CatalogRest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogRest) GetProcess() *CatalogProcess {
@@ -1987,7 +2257,7 @@ type CatalogHandOver struct {
 
 func (x *CatalogHandOver) Reset() {
 	*x = CatalogHandOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2269,7 @@ func (x *CatalogHandOver) String() string {
 func (*CatalogHandOver) ProtoMessage() {}
 
 func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2282,7 @@ func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogHandOver.ProtoReflect.Descriptor instead.
 func (*CatalogHandOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogHandOver) GetOwner() *CatalogProcess {
@@ -2060,7 +2330,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2342,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2355,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2113,7 +2383,7 @@ type CatalogOwner struct {
 
 func (x *CatalogOwner) Reset() {
 	*x = CatalogOwner{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2395,7 @@ func (x *CatalogOwner) String() string {
 func (*CatalogOwner) ProtoMessage() {}
 
 func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2408,7 @@ func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogOwner.ProtoReflect.Descriptor instead.
 func (*CatalogOwner) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogOwner) GetShard() uint32 {
@@ -2201,7 +2471,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2483,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2496,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -2414,7 +2684,7 @@ type CatalogCopy struct {
 
 func (x *CatalogCopy) Reset() {
 	*x = CatalogCopy{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +2696,7 @@ func (x *CatalogCopy) String() string {
 func (*CatalogCopy) ProtoMessage() {}
 
 func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,7 +2709,7 @@ func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopy.ProtoReflect.Descriptor instead.
 func (*CatalogCopy) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogCopy) GetMember() uint32 {
@@ -2479,7 +2749,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2761,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2774,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogShard) GetOwner() uint32 {
@@ -2603,6 +2873,7 @@ type CatalogSnapshot struct {
 	Shards        []*CatalogShard        `protobuf:"bytes,7,rep,name=shards,proto3" json:"shards,omitempty"`
 	Settings      []*CatalogSetting      `protobuf:"bytes,8,rep,name=settings,proto3" json:"settings,omitempty"`
 	Scripts       [][]byte               `protobuf:"bytes,9,rep,name=scripts,proto3" json:"scripts,omitempty"`
+	Functions     *CatalogFunctions      `protobuf:"bytes,55,opt,name=functions,proto3" json:"functions,omitempty"`
 	SettingsEpoch uint64                 `protobuf:"varint,10,opt,name=settings_epoch,json=settingsEpoch,proto3" json:"settings_epoch,omitempty"`
 	ScriptsEpoch  uint64                 `protobuf:"varint,11,opt,name=scripts_epoch,json=scriptsEpoch,proto3" json:"scripts_epoch,omitempty"`
 	Paused        bool                   `protobuf:"varint,12,opt,name=paused,proto3" json:"paused,omitempty"`
@@ -2625,7 +2896,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2908,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2921,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -2712,6 +2983,13 @@ func (x *CatalogSnapshot) GetSettings() []*CatalogSetting {
 func (x *CatalogSnapshot) GetScripts() [][]byte {
 	if x != nil {
 		return x.Scripts
+	}
+	return nil
+}
+
+func (x *CatalogSnapshot) GetFunctions() *CatalogFunctions {
+	if x != nil {
+		return x.Functions
 	}
 	return nil
 }
@@ -2800,7 +3078,7 @@ type CatalogTakeover struct {
 
 func (x *CatalogTakeover) Reset() {
 	*x = CatalogTakeover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +3090,7 @@ func (x *CatalogTakeover) String() string {
 func (*CatalogTakeover) ProtoMessage() {}
 
 func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +3103,7 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
 func (*CatalogTakeover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogTakeover) GetFrom() uint32 {
@@ -2878,7 +3156,7 @@ type CatalogFormer struct {
 
 func (x *CatalogFormer) Reset() {
 	*x = CatalogFormer{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +3168,7 @@ func (x *CatalogFormer) String() string {
 func (*CatalogFormer) ProtoMessage() {}
 
 func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +3181,7 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
 func (*CatalogFormer) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogFormer) GetProcess() uint32 {
@@ -2938,7 +3216,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x9a\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe1\n" +
 	"\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
@@ -2961,7 +3239,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bsettings\x18\x0e \x01(\v2\x1a.troupe.v1.CatalogSettingsH\x00R\bsettings\x12?\n" +
 	"\vscript_load\x18\x0f \x01(\v2\x1c.troupe.v1.CatalogScriptLoadH\x00R\n" +
 	"scriptLoad\x12B\n" +
-	"\fscript_flush\x18\x10 \x01(\v2\x1d.troupe.v1.CatalogScriptFlushH\x00R\vscriptFlush\x125\n" +
+	"\fscript_flush\x18\x10 \x01(\v2\x1d.troupe.v1.CatalogScriptFlushH\x00R\vscriptFlush\x12E\n" +
+	"\rfunction_swap\x187 \x01(\v2\x1e.troupe.v1.CatalogFunctionSwapH\x00R\ffunctionSwap\x125\n" +
 	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x126\n" +
 	"\bcopy_add\x18\x12 \x01(\v2\x19.troupe.v1.CatalogCopyAddH\x00R\acopyAdd\x129\n" +
 	"\tcopy_drop\x18\x13 \x01(\v2\x1a.troupe.v1.CatalogCopyDropH\x00R\bcopyDrop\x125\n" +
@@ -3035,7 +3314,24 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
 	"\x11CatalogScriptLoad\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\"\x14\n" +
-	"\x12CatalogScriptFlush\"(\n" +
+	"\x12CatalogScriptFlush\"x\n" +
+	"\x13CatalogFunctionSwap\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x127\n" +
+	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"{\n" +
+	"\x10CatalogFunctions\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
+	"\x05swaps\x18\x02 \x03(\x04R\x05swaps\x127\n" +
+	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"r\n" +
+	"\x0eCatalogLibrary\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\fR\x04code\x128\n" +
+	"\tfunctions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogFunctionR\tfunctions\"{\n" +
+	"\x0fCatalogFunction\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x1c\n" +
+	"\tdescribed\x18\x02 \x01(\bR\tdescribed\x12 \n" +
+	"\vdescription\x18\x03 \x01(\fR\vdescription\x12\x14\n" +
+	"\x05flags\x18\x04 \x01(\rR\x05flags\"(\n" +
 	"\x0eCatalogBalance\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\"B\n" +
 	"\x0eCatalogProcess\x12\x0e\n" +
@@ -3129,7 +3425,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05taken\x18\n" +
 	" \x01(\rR\x05taken\x12\x12\n" +
 	"\x04bare\x18\v \x01(\bR\x04bare\x12\x12\n" +
-	"\x04home\x18\f \x01(\rR\x04home\"\x9d\x05\n" +
+	"\x04home\x18\f \x01(\rR\x04home\"\xd8\x05\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -3140,7 +3436,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\amembers\x18\x06 \x03(\v2\x18.troupe.v1.CatalogMemberR\amembers\x12/\n" +
 	"\x06shards\x18\a \x03(\v2\x17.troupe.v1.CatalogShardR\x06shards\x125\n" +
 	"\bsettings\x18\b \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\x12\x18\n" +
-	"\ascripts\x18\t \x03(\fR\ascripts\x12%\n" +
+	"\ascripts\x18\t \x03(\fR\ascripts\x129\n" +
+	"\tfunctions\x187 \x01(\v2\x1b.troupe.v1.CatalogFunctionsR\tfunctions\x12%\n" +
 	"\x0esettings_epoch\x18\n" +
 	" \x01(\x04R\rsettingsEpoch\x12#\n" +
 	"\rscripts_epoch\x18\v \x01(\x04R\fscriptsEpoch\x12\x16\n" +
@@ -3179,43 +3476,47 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_troupe_v1_catalog_proto_goTypes = []any{
-	(*CatalogEntry)(nil),       // 0: troupe.v1.CatalogEntry
-	(*CatalogBootstrap)(nil),   // 1: troupe.v1.CatalogBootstrap
-	(*CatalogLead)(nil),        // 2: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),        // 3: troupe.v1.CatalogJoin
-	(*CatalogKept)(nil),        // 4: troupe.v1.CatalogKept
-	(*CatalogDown)(nil),        // 5: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),          // 6: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),     // 7: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),        // 8: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),        // 9: troupe.v1.CatalogLeft
-	(*CatalogForget)(nil),      // 10: troupe.v1.CatalogForget
-	(*CatalogMoveBegin)(nil),   // 11: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),  // 12: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),   // 13: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),    // 14: troupe.v1.CatalogSettings
-	(*CatalogSetting)(nil),     // 15: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),  // 16: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil), // 17: troupe.v1.CatalogScriptFlush
-	(*CatalogBalance)(nil),     // 18: troupe.v1.CatalogBalance
-	(*CatalogProcess)(nil),     // 19: troupe.v1.CatalogProcess
-	(*CatalogCopyAdd)(nil),     // 20: troupe.v1.CatalogCopyAdd
-	(*CatalogCopyDrop)(nil),    // 21: troupe.v1.CatalogCopyDrop
-	(*CatalogCovered)(nil),     // 22: troupe.v1.CatalogCovered
-	(*CatalogTakeOver)(nil),    // 23: troupe.v1.CatalogTakeOver
-	(*CatalogRaise)(nil),       // 24: troupe.v1.CatalogRaise
-	(*CatalogRest)(nil),        // 25: troupe.v1.CatalogRest
-	(*CatalogHandOver)(nil),    // 26: troupe.v1.CatalogHandOver
-	(*CatalogKeys)(nil),        // 27: troupe.v1.CatalogKeys
-	(*CatalogOwner)(nil),       // 28: troupe.v1.CatalogOwner
-	(*CatalogMember)(nil),      // 29: troupe.v1.CatalogMember
-	(*CatalogCopy)(nil),        // 30: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),       // 31: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),    // 32: troupe.v1.CatalogSnapshot
-	(*CatalogTakeover)(nil),    // 33: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),      // 34: troupe.v1.CatalogFormer
+	(*CatalogEntry)(nil),        // 0: troupe.v1.CatalogEntry
+	(*CatalogBootstrap)(nil),    // 1: troupe.v1.CatalogBootstrap
+	(*CatalogLead)(nil),         // 2: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),         // 3: troupe.v1.CatalogJoin
+	(*CatalogKept)(nil),         // 4: troupe.v1.CatalogKept
+	(*CatalogDown)(nil),         // 5: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),           // 6: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),      // 7: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),         // 8: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),         // 9: troupe.v1.CatalogLeft
+	(*CatalogForget)(nil),       // 10: troupe.v1.CatalogForget
+	(*CatalogMoveBegin)(nil),    // 11: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),   // 12: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),    // 13: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),     // 14: troupe.v1.CatalogSettings
+	(*CatalogSetting)(nil),      // 15: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),   // 16: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),  // 17: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil), // 18: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),    // 19: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),      // 20: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),     // 21: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),      // 22: troupe.v1.CatalogBalance
+	(*CatalogProcess)(nil),      // 23: troupe.v1.CatalogProcess
+	(*CatalogCopyAdd)(nil),      // 24: troupe.v1.CatalogCopyAdd
+	(*CatalogCopyDrop)(nil),     // 25: troupe.v1.CatalogCopyDrop
+	(*CatalogCovered)(nil),      // 26: troupe.v1.CatalogCovered
+	(*CatalogTakeOver)(nil),     // 27: troupe.v1.CatalogTakeOver
+	(*CatalogRaise)(nil),        // 28: troupe.v1.CatalogRaise
+	(*CatalogRest)(nil),         // 29: troupe.v1.CatalogRest
+	(*CatalogHandOver)(nil),     // 30: troupe.v1.CatalogHandOver
+	(*CatalogKeys)(nil),         // 31: troupe.v1.CatalogKeys
+	(*CatalogOwner)(nil),        // 32: troupe.v1.CatalogOwner
+	(*CatalogMember)(nil),       // 33: troupe.v1.CatalogMember
+	(*CatalogCopy)(nil),         // 34: troupe.v1.CatalogCopy
+	(*CatalogShard)(nil),        // 35: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),     // 36: troupe.v1.CatalogSnapshot
+	(*CatalogTakeover)(nil),     // 37: troupe.v1.CatalogTakeover
+	(*CatalogFormer)(nil),       // 38: troupe.v1.CatalogFormer
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -3233,50 +3534,55 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	14, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
 	16, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
 	17, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	18, // 15: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	20, // 16: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
-	21, // 17: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
-	22, // 18: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
-	23, // 19: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
-	24, // 20: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
-	25, // 21: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
-	26, // 22: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
-	29, // 23: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	15, // 24: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	29, // 25: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	27, // 26: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	15, // 27: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	4,  // 28: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
-	27, // 29: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	27, // 30: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
-	28, // 31: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
-	15, // 32: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	19, // 33: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
-	19, // 34: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
-	4,  // 35: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
-	19, // 36: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
-	19, // 37: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
-	19, // 38: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
-	4,  // 39: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
-	19, // 40: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
-	19, // 41: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
-	27, // 42: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
-	19, // 43: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
-	19, // 44: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
-	19, // 45: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
-	19, // 46: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
-	4,  // 47: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
-	30, // 48: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	29, // 49: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	31, // 50: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	15, // 51: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	34, // 52: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	33, // 53: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	18, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	22, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	24, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
+	25, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
+	26, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
+	27, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
+	28, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
+	29, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
+	30, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
+	33, // 24: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	15, // 25: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	33, // 26: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	31, // 27: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	15, // 28: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
+	4,  // 29: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
+	31, // 30: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	31, // 31: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
+	32, // 32: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
+	15, // 33: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 34: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	20, // 35: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	21, // 36: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	23, // 37: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
+	23, // 38: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
+	4,  // 39: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
+	23, // 40: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
+	23, // 41: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
+	23, // 42: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
+	4,  // 43: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
+	23, // 44: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
+	23, // 45: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
+	31, // 46: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
+	23, // 47: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
+	23, // 48: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
+	23, // 49: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
+	23, // 50: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
+	4,  // 51: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
+	34, // 52: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
+	33, // 53: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	35, // 54: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	15, // 55: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	19, // 56: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	38, // 57: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
+	37, // 58: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -3300,6 +3606,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Settings)(nil),
 		(*CatalogEntry_ScriptLoad)(nil),
 		(*CatalogEntry_ScriptFlush)(nil),
+		(*CatalogEntry_FunctionSwap)(nil),
 		(*CatalogEntry_Balance)(nil),
 		(*CatalogEntry_CopyAdd)(nil),
 		(*CatalogEntry_CopyDrop)(nil),
@@ -3315,7 +3622,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

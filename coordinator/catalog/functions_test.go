@@ -1,0 +1,50 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// libraries takes pairs of name and code.
+func libraries(pairs ...string) (all []*troupev1.CatalogLibrary) {
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, &troupev1.CatalogLibrary{Name: []byte(pair[0]), Code: []byte(pair[1])})
+	}
+	return all
+}
+
+func TestFunctionSwaps(t *testing.T) {
+	s, apply := founded(t, 1, "a")
+	for _, c := range []struct {
+		what  string
+		e     *Entry
+		want  Refusal
+		codes string
+	}{
+		{"the first", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "A"},
+		{"a rival", NewFunctionSwap(0, 2, libraries("b", "B")), StaleEpoch, "A"},
+		{"one more", NewFunctionSwap(1, 3, libraries("a", "", "b", "B")), Accepted, "AB"},
+		{"the first again", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "AB"},
+		{"an unknown one stays", NewFunctionSwap(2, 4, libraries("c", "")), Malformed, "AB"},
+		{"out of order", NewFunctionSwap(2, 5, libraries("b", "", "a", "")), Malformed, "AB"},
+		{"too much", NewFunctionSwap(2, 6, libraries("a", strings.Repeat("x", MaxLibraryBytes))), TooLarge, "AB"},
+		{"one less", NewFunctionSwap(2, 7, libraries("b", "")), Accepted, "B"},
+	} {
+		got, codes := apply(c.e).Refused, ""
+		if err := s.Restore(s.Snapshot()); err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range s.Functions().GetLibraries() {
+			codes += string(l.GetCode())
+		}
+		if got != c.want || codes != c.codes {
+			t.Errorf("%s: %v with %.20q, want %v with %q", c.what, got, codes, c.want, c.codes)
+		}
+	}
+	if s.level = levelOfFunctions - 1; apply(NewFunctionSwap(3, 8, nil)).Refused != OldVersion {
+		t.Error("accepted while older replicas would refuse it")
+	}
+}

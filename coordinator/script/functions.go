@@ -1,0 +1,130 @@
+package script
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Functions is a set of libraries. It is immutable, and its zero value is empty. Errors of its methods are of the type
+// reply.Error.
+type Functions struct {
+	// Version counts the changes that have led to the Engine's set. It is 0 in other sets.
+	Version   uint64
+	Libraries []*Library           // by name
+	byName    map[string]*Function // in lower case
+}
+
+// Functions returns the present libraries.
+func (e *Engine) Functions() *Functions { return e.functions.Load() }
+
+// SetFunctions replaces the libraries by those of a later version, and tells whether it is one. Running functions are not
+// disturbed.
+func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
+	next := *set
+	next.Version = version
+	for {
+		was := e.functions.Load()
+		if was.Version >= version {
+			return false
+		}
+		if e.functions.CompareAndSwap(was, &next) {
+			return true
+		}
+	}
+}
+
+// ReadLibraries is ReadLibrary for all libraries of a file or a payload.
+func (e *Engine) ReadLibraries(codes []string) (*Functions, error) {
+	libraries := make([]*Library, len(codes))
+	for i, code := range codes {
+		var err error
+		if libraries[i], err = e.ReadLibrary(code); err != nil {
+			return nil, err
+		}
+	}
+	return NewFunctions(libraries)
+}
+
+// NewFunctions returns the set of these libraries, unless two of them, or two of their functions, have the same name.
+func NewFunctions(libraries []*Library) (*Functions, error) {
+	s := &Functions{Libraries: slices.Clone(libraries), byName: map[string]*Function{}}
+	slices.SortFunc(s.Libraries, func(a, b *Library) int { return cmp.Compare(a.Name, b.Name) })
+	for i, l := range s.Libraries {
+		if i > 0 && s.Libraries[i-1].Name == l.Name {
+			return nil, reply.Error("ERR Library " + l.Name + " already exists")
+		}
+	}
+	for _, l := range libraries {
+		for i := range l.Functions {
+			f := &l.Functions[i]
+			name := strings.ToLower(f.Name)
+			if s.byName[name] != nil {
+				return nil, reply.Error("ERR Function " + f.Name + " already exists")
+			}
+			s.byName[name] = f
+		}
+	}
+	return s, nil
+}
+
+// Find returns a function by its name in any letter case, nil if there is none.
+func (s *Functions) Find(name []byte) *Function {
+	lower := make([]byte, 0, 64) // on the stack
+	for _, c := range name {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		lower = append(lower, c)
+	}
+	return s.byName[string(lower)]
+}
+
+// Len returns the number of functions.
+func (s *Functions) Len() int { return len(s.byName) }
+
+// Library returns a library by its name, nil if there is none.
+func (s *Functions) Library(name string) *Library {
+	i, ok := slices.BinarySearchFunc(s.Libraries, name, func(l *Library, name string) int { return cmp.Compare(l.Name, name) })
+	if !ok {
+		return nil
+	}
+	return s.Libraries[i]
+}
+
+// Codes returns the code of each library.
+func (s *Functions) Codes() (codes []string) {
+	for _, l := range s.Libraries {
+		codes = append(codes, l.Code)
+	}
+	return codes
+}
+
+// With returns the union of two sets. With replace, libraries of more take the place of those with the same names.
+func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
+	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return replace && more.Library(l.Name) != nil })
+	return NewFunctions(append(kept, more.Libraries...))
+}
+
+// Without returns the set without a library that it has.
+func (s *Functions) Without(name string) (*Functions, error) {
+	if s.Library(name) == nil {
+		return nil, reply.Error("ERR Library not found")
+	}
+	return NewFunctions(slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return l.Name == name }))
+}
+
+// Includes tells whether the set has all libraries of another one, with the same code.
+func (s *Functions) Includes(other *Functions) bool {
+	return !slices.ContainsFunc(other.Libraries, func(l *Library) bool { return s.Same(l.Name, l.Code) == nil })
+}
+
+// Same returns the library with this name if it has this code, else nil.
+func (s *Functions) Same(name, code string) *Library {
+	if l := s.Library(name); l != nil && l.Code == code {
+		return l
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package script
+
+import (
+	"maps"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// host is what an interpreter has beyond the usual if it runs functions.
+//
+// Each interpreter runs the code of a library for itself, and again when it has dropped the result. So what functions
+// store in their library's variables is a cache at most: another call may not find it.
+type host struct {
+	m *vm
+	// loadGlobals are the globals while the code of a library runs, and loading is what it has registered; nil: none runs.
+	loadGlobals *lua.LTable
+	loading     *registry
+	callbacks   map[*Library][]*lua.LFunction // as Library.Functions
+	version     uint64                        // of the Engine's set at the last call
+	allocated   int                           // bytes that calls may have left in libraries' variables
+}
+
+// maxAllocated is how much calls may allocate before an interpreter drops its libraries. That bounds what they can keep.
+const maxAllocated = 64 << 20
+
+// scriptsOnly are the globals that functions do not have, and loadAPI is what the code of a library has of "redis".
+var (
+	scriptsOnly = []string{"KEYS", "ARGV", "__redis__err__handler", "redis.breakpoint", "redis.debug", "redis.replicate_commands"}
+	loadAPI     = []string{"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM"}
+)
+
+// newHost gives a new interpreter the globals of functions.
+func newHost(m *vm) *host {
+	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), callbacks: map[*Library][]*lua.LFunction{}}
+	redis := m.reading(m.inside.RawGetString("redis").(*lua.LTable))
+	for _, name := range scriptsOnly {
+		if field, ok := strings.CutPrefix(name, "redis."); ok {
+			redis.RawSetString(field, lua.LNil)
+		} else {
+			m.inside.RawSetString(name, lua.LNil)
+		}
+	}
+	api := m.table(library{"register_function": h.register})
+	for _, name := range loadAPI {
+		api.RawSetString(name, redis.RawGetString(name))
+	}
+	m.failUnknown(api)
+	m.failUnknown(h.loadGlobals)
+	h.loadGlobals.RawSetString("redis", m.protect(api))
+	return h
+}
+
+// load runs the code of a library.
+func (h *host) load(c *compiled) (*registry, error) {
+	m, r := h.m, &registry{names: map[string]bool{}}
+	meta := m.globals.Metatable.(*lua.LTable)
+	meta.RawSetString("__index", h.loadGlobals)
+	h.loading = r
+	m.L.Push(m.function(c.proto))
+	err := m.L.PCall(0, 0, nil)
+	h.loading = nil
+	meta.RawSetString("__index", m.inside)
+	return r, err
+}
+
+// call runs a function, whose library's code is c, and leaves its result on the stack.
+func (h *host) call(f *Function, c *compiled) error {
+	m := h.m
+	if set := m.engine.Functions(); set.Version != h.version {
+		h.version = set.Version
+		maps.DeleteFunc(h.callbacks, func(l *Library, _ []*lua.LFunction) bool { return set.Library(l.Name) != l })
+	}
+	callbacks := h.callbacks[f.library]
+	if callbacks == nil {
+		r, err := h.load(c)
+		if err != nil {
+			return err
+		}
+		callbacks = r.callbacks
+		h.callbacks[f.library] = callbacks
+		m.meter.reset(m.max)
+	}
+	m.L.Push(callbacks[f.index])
+	h.push(m.req.Keys)
+	h.push(m.req.Args)
+	err := m.L.PCall(2, 1, nil)
+	if m.ended != nil { // it was cut off anywhere, and may run again
+		delete(h.callbacks, f.library)
+	}
+	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {
+		h.allocated = 0
+		clear(h.callbacks)
+	}
+	return err
+}
+
+// push pushes a table with copies of items: unlike a script, a function can keep them.
+func (h *host) push(items [][]byte) {
+	t, texts := h.m.L.CreateTable(len(items), 0), make([]lua.LString, len(items))
+	for i, item := range items {
+		texts[i] = lua.LString(item)
+		t.RawSetInt(i+1, valueAt(&texts[i]))
+		h.allocated += len(item) + sizeElement
+	}
+	h.m.L.Push(t)
+}

@@ -1,0 +1,127 @@
+package script
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/troupedb/troupe/shard/reply"
+	quoted "github.com/troupedb/troupe/shard/words"
+)
+
+// Library is a library of functions. It is immutable.
+type Library struct {
+	Name      string
+	Code      string     // with its first line
+	Functions []Function // in the order of their registration
+
+	compile func() (*compiled, error)
+}
+
+// Function is what a library says of one of its functions.
+type Function struct {
+	Name        string
+	Description *string // nil: it has none
+	Flags       Flags
+
+	library *Library
+	index   int // in library.Functions
+}
+
+// NewLibrary returns a library that ReadLibrary has accepted before, on any node. It takes over functions. The code is
+// compiled when one of them is first called.
+func NewLibrary(name, code string, functions []Function) *Library {
+	l := &Library{Name: name, Code: code, Functions: functions}
+	l.compile = sync.OnceValues(func() (*compiled, error) { return compileLibrary(code, libraryChunk) })
+	for i := range functions {
+		functions[i].library, functions[i].index = l, i
+	}
+	return l
+}
+
+// loadSteps is how many instructions the code of a library may take to register its functions. Redis allows half a
+// second; this is about as much, and the same on every node.
+const loadSteps = 20_000_000
+
+const (
+	errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
+	badName                    = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+)
+
+// ReadLibrary runs the code of a library to learn its functions, which may take half a second. The error is a reply.Error.
+func (e *Engine) ReadLibrary(code string) (*Library, error) {
+	name, err := LibraryName(code)
+	if err != nil {
+		return nil, err
+	}
+	c, err := compileLibrary(code, anyChunk) // so it cannot reach what only functions may use
+	if err != nil {
+		return nil, err
+	}
+	m, pool := e.interpreter(true)
+	defer pool.give(m)
+	m.begin(&Request{MaxSteps: loadSteps, OutOfSteps: errLoadTimeout}, c)
+	defer m.finish()
+	r, err := m.host.load(c)
+	switch {
+	case isAbort(m.ended):
+		return nil, errLoadTimeout
+	case err != nil:
+		return nil, reply.Error("ERR Error registering functions: " + oneLine(errorText(m, m.caught(err))))
+	case len(r.functions) == 0:
+		return nil, reply.Error("ERR No functions registered")
+	}
+	l := NewLibrary(name, code, r.functions)
+	if _, err := l.compile(); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// compileLibrary compiles the code behind the first line. The error is a reply.Error.
+func compileLibrary(code string, kind chunkKind) (*compiled, error) {
+	first, _, _ := strings.Cut(code, "\n")
+	proto, names, err := compileChunk(code[len(first):], libraryName, kind)
+	if err != nil {
+		return nil, reply.Error("ERR Error compiling function: " + oneLine(err.Error()))
+	}
+	return &compiled{proto: proto, names: names}, nil
+}
+
+// LibraryName reads the first line of a library, such as "#!lua name=queue". The error is a reply.Error.
+func LibraryName(code string) (name string, err error) {
+	if !strings.HasPrefix(code, "#!") {
+		return "", reply.Error("ERR Missing library metadata")
+	}
+	line, _, found := strings.Cut(code, "\n")
+	words, ok := quoted.Split(line)
+	if !found || !ok {
+		return "", reply.Error("ERR Invalid library metadata")
+	}
+	named := false
+	for _, word := range words[1:] {
+		key, value, ok := strings.Cut(word, "=")
+		switch {
+		case !ok || !strings.EqualFold(key, "name"):
+			return "", reply.Error("ERR Invalid metadata value given: " + oneLine(word))
+		case named:
+			return "", reply.Error("ERR Invalid metadata value, name argument was given multiple times")
+		}
+		name, named = value, true
+	}
+	switch engine := words[0][len("#!"):]; {
+	case !named:
+		return "", reply.Error("ERR Library name was not given")
+	case !isName(name):
+		return "", reply.Error("ERR " + badName)
+	case !strings.EqualFold(engine, "lua"):
+		return "", reply.Error("ERR Engine '" + oneLine(engine) + "' not found")
+	}
+	return name, nil
+}
+
+// isName tells whether a library or a function may have this name.
+func isName(s string) bool {
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool {
+		return r != '_' && (r < '0' || r > '9') && (r|0x20 < 'a' || r|0x20 > 'z')
+	})
+}

@@ -1,0 +1,57 @@
+package script
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// libraryOf returns the code of a library with one function.
+func libraryOf(locals, body string) string {
+	return "#!lua name=l\n" + locals + " redis.register_function('f', function(KEYS, ARGV) " + body + "\nend)"
+}
+
+// fcall calls the first function of a library, and returns its reply or why it was aborted.
+func fcall(e *Engine, l *Library, req Request) string {
+	var out reply.Writer
+	if req.Function = &l.Functions[0]; req.Caller == nil {
+		req.Caller = &fake{abort: errors.New("wounded")}
+	}
+	if err := e.Run(&req, &out); err != nil {
+		return err.Error()
+	}
+	return string(out.Buf)
+}
+
+// asFunction is eval for the body of a function.
+func asFunction(t testing.TB, e *Engine, body string, req Request) string {
+	l, err := e.ReadLibrary(libraryOf("", body))
+	if err != nil {
+		return "-" + err.Error() + "\r\n"
+	}
+	return fcall(e, l, req)
+}
+
+// TestVariablesOfLibraries: a function may keep its arguments, but not without bounds, and nothing of a call that was aborted.
+func TestVariablesOfLibraries(t *testing.T) {
+	e := New(Options{})
+	l, err := e.ReadLibrary(libraryOf("local kept = {}", "kept[#kept+1] = ARGV redis.pcall(ARGV[1]) return #kept..kept[1][1]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	call := func(word string, more ...byte) string {
+		arg := []byte(word)
+		defer clear(arg)
+		return fcall(e, l, Request{Args: [][]byte{arg, more}})
+	}
+	for _, c := range [][2]string{{"a", "1a"}, {"b", "2a"}, {"abort", "wounded"}, {"c", "1c"}} {
+		if got := call(c[0]); !strings.Contains(got, c[1]) {
+			t.Errorf("with %s: %q, want %q", c[0], got, c[1])
+		}
+	}
+	if call("d", make([]byte, maxAllocated)...); !strings.Contains(call("e"), "1e") {
+		t.Error("it keeps more than maxAllocated")
+	}
+}

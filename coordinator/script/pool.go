@@ -1,0 +1,59 @@
+package script
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// pool has idle interpreters.
+type pool struct {
+	spare atomic.Pointer[vm] // one of them, to be had without a lock
+	mu    sync.Mutex
+	idle  []*vm
+}
+
+// take returns an interpreter, nil if there is none.
+func (p *pool) take() *vm {
+	if m := p.spare.Swap(nil); m != nil {
+		return m
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := len(p.idle)
+	if n == 0 {
+		return nil
+	}
+	m := p.idle[n-1]
+	p.idle[n-1] = nil
+	p.idle = p.idle[:n-1]
+	return m
+}
+
+// give takes an interpreter back unless its run left it in doubt.
+func (p *pool) give(m *vm) {
+	if !m.spoiled && p.spare.CompareAndSwap(nil, m) {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m.spoiled || len(p.idle) >= m.engine.opts.Idle {
+		m.L.Close()
+		return
+	}
+	p.idle = append(p.idle, m)
+}
+
+// interpreter returns one for a function or a script, and the pool that it goes back to.
+func (e *Engine) interpreter(function bool) (*vm, *pool) {
+	p := &e.forScripts
+	if function {
+		p = &e.forFunctions
+	}
+	m := p.take()
+	if m == nil {
+		if m = newVM(e); function {
+			m.host = newHost(m)
+		}
+	}
+	return m, p
+}

@@ -1,0 +1,132 @@
+package script
+
+import (
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// maxRegistered bounds the bytes of a library's names and descriptions of functions.
+const maxRegistered = 256 << 10
+
+// registry is what the code of a library has registered.
+type registry struct {
+	functions []Function
+	callbacks []*lua.LFunction // as functions
+	names     map[string]bool
+	bytes     int
+}
+
+// registration is the arguments of redis.register_function.
+type registration struct {
+	Function
+	named    bool
+	callback *lua.LFunction
+}
+
+// register is redis.register_function.
+func (h *host) register(L *lua.LState) int {
+	var r registration
+	why := "wrong number of arguments to redis.register_function"
+	switch {
+	case h.loading == nil:
+		why = "redis.register_function can only be called on FUNCTION LOAD command"
+	case L.GetTop() == 1:
+		why = r.readNamed(L.Get(1))
+	case L.GetTop() == 2:
+		why = r.readPositional(L.Get(1), L.Get(2))
+	}
+	if why == "" {
+		why = h.loading.add(&r)
+	}
+	if why != "" {
+		h.m.refuse(L, why)
+	}
+	return 0
+}
+
+// add adds a function. Like the methods of registration, it returns what is wrong, "" if nothing is.
+func (all *registry) add(r *registration) (why string) {
+	if all.bytes += len(r.Name); r.Description != nil {
+		all.bytes += len(*r.Description)
+	}
+	switch {
+	case !isName(r.Name):
+		return badName
+	case all.names[r.Name]:
+		return "Function already exists in the library"
+	case all.bytes > maxRegistered:
+		return "the names and descriptions of the library's functions are too long"
+	}
+	all.names[r.Name] = true
+	all.functions, all.callbacks = append(all.functions, r.Function), append(all.callbacks, r.callback)
+	return ""
+}
+
+func (r *registration) readPositional(name, callback lua.LValue) (why string) {
+	if r.Name, r.named = toText(name); !r.named {
+		return "first argument to redis.register_function must be a string"
+	}
+	if r.callback, _ = callback.(*lua.LFunction); r.callback == nil {
+		return "second argument to redis.register_function must be a function"
+	}
+	return ""
+}
+
+func (r *registration) readNamed(arguments lua.LValue) (why string) {
+	t, ok := arguments.(*lua.LTable)
+	if !ok {
+		return "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments)."
+	}
+	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
+		key, ok := toText(k)
+		if !ok {
+			return "named argument key given to redis.register_function is not a string"
+		}
+		if why := r.readArgument(strings.ToLower(key), v); why != "" {
+			return why
+		}
+	}
+	switch {
+	case !r.named:
+		return "redis.register_function must get a function name argument"
+	case r.callback == nil:
+		return "redis.register_function must get a callback argument"
+	}
+	return ""
+}
+
+func (r *registration) readArgument(key string, v lua.LValue) (why string) {
+	switch key {
+	case "function_name":
+		if r.Name, r.named = toText(v); !r.named {
+			return "function_name argument given to redis.register_function must be a string"
+		}
+	case "description":
+		text, ok := toText(v)
+		if !ok {
+			return "description argument given to redis.register_function must be a string"
+		}
+		r.Description = &text
+	case "callback":
+		if r.callback, _ = v.(*lua.LFunction); r.callback == nil {
+			return "callback argument given to redis.register_function must be a function"
+		}
+	case "flags":
+		list, ok := v.(*lua.LTable)
+		if !ok {
+			return "flags argument to redis.register_function must be a table representing function flags"
+		}
+		for i := 1; list.RawGetInt(i) != lua.LNil; i++ {
+			name, _ := toText(list.RawGetInt(i))
+			flag := flagNamed(strings.ToLower(name))
+			if flag == 0 {
+				return "unknown flag given"
+			}
+			r.Flags |= flag
+		}
+	default:
+		return "unknown argument given to redis.register_function"
+	}
+	return ""
+}

@@ -1,0 +1,206 @@
+package syntax
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The kinds of tokens that are not their own text, as messages spell them.
+const (
+	name    = "<name>"
+	number  = "<number>"
+	literal = "<string>"
+	eof     = "<eof>"
+)
+
+var keywords = strings.Fields("and break do else elseif end false for function if in local nil not or repeat return then true until while")
+
+// lexer is a position in a text. A copy of it looks ahead.
+type lexer struct {
+	rest       string
+	line       int
+	lastLine   int    // on which the token before has ended
+	kind, text string // of the present token
+}
+
+// fail ends the check. near is what the message quotes.
+func (l *lexer) fail(message, near string) {
+	if near != "" {
+		near, _, _ = strings.Cut(near, "\x00")
+		message += " near '" + near + "'"
+	}
+	panic(&Error{l.line, message})
+}
+
+func isDigit(c byte) bool   { return '0' <= c && c <= '9' }
+func isLetter(c byte) bool  { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isNewline(c byte) bool { return c == '\n' || c == '\r' }
+func inName(c byte) bool    { return isLetter(c) || isDigit(c) }
+
+// at returns a byte of the rest, 0 behind its end.
+func (l *lexer) at(i int) byte {
+	if i < len(l.rest) {
+		return l.rest[i]
+	}
+	return 0
+}
+
+// span returns where the bytes end, from i on, for which in is true.
+func (l *lexer) span(i int, in func(byte) bool) int {
+	for i < len(l.rest) && in(l.rest[i]) {
+		i++
+	}
+	return i
+}
+
+func (l *lexer) take(n int) (text string) {
+	text, l.rest = l.rest[:n], l.rest[n:]
+	return text
+}
+
+// char takes a byte. A line break of any kind is one '\n'.
+func (l *lexer) char() byte {
+	c := l.take(1)[0]
+	if !isNewline(c) {
+		return c
+	}
+	if isNewline(l.at(0)) && l.at(0) != c {
+		l.take(1)
+	}
+	l.line++
+	return '\n'
+}
+
+// next reads a token.
+func (l *lexer) next() {
+	l.lastLine = l.line
+	l.skip()
+	switch c := l.at(0); {
+	case l.rest == "":
+		l.kind, l.text = eof, eof
+	case isLetter(c):
+		if l.kind, l.text = name, l.take(l.span(0, inName)); slices.Contains(keywords, l.text) {
+			l.kind = l.text
+		}
+	case isDigit(c), c == '.' && isDigit(l.at(1)):
+		l.kind, l.text = number, l.number()
+	case c == '"', c == '\'':
+		l.kind, l.text = literal, l.quoted()
+	case l.bracket() > 0:
+		l.kind, l.text = literal, l.long("string")
+	case c == '[' && l.at(1) == '=':
+		l.fail("invalid long string delimiter", l.rest[:l.equals()])
+	default:
+		l.text = l.symbol()
+		l.kind = l.text
+	}
+}
+
+// skip passes over white space and comments.
+func (l *lexer) skip() {
+	for {
+		switch c := l.at(0); {
+		case c == ' ', '\t' <= c && c <= '\r':
+			l.char()
+		case c != '-' || l.at(1) != '-':
+			return
+		default:
+			if l.take(2); l.bracket() > 0 {
+				l.long("comment")
+			} else {
+				l.take(l.span(0, func(c byte) bool { return !isNewline(c) }))
+			}
+		}
+	}
+}
+
+func (l *lexer) symbol() string {
+	for _, s := range [...]string{"...", "..", "==", "~=", "<=", ">="} {
+		if strings.HasPrefix(l.rest, s) {
+			return l.take(len(s))
+		}
+	}
+	switch s := l.take(1); {
+	case s[0] == 0:
+		return ""
+	case s[0] < ' ', s[0] == 0x7f:
+		return "char(" + strconv.Itoa(int(s[0])) + ")"
+	default:
+		return s
+	}
+}
+
+func (l *lexer) number() string {
+	i := l.span(0, func(c byte) bool { return isDigit(c) || c == '.' })
+	if l.at(i)|0x20 == 'e' && (l.at(i+1) == '+' || l.at(i+1) == '-') {
+		i += 2
+	}
+	text := l.take(l.span(i, inName))
+	inGo := strings.ToLower(text)
+	if strings.HasPrefix(inGo, "0x") && !strings.Contains(inGo, "p") {
+		inGo += "p0"
+	}
+	if _, err := strconv.ParseFloat(inGo, 64); errors.Is(err, strconv.ErrSyntax) || strings.Contains(text, "_") {
+		l.fail("malformed number", text)
+	}
+	return text
+}
+
+// quoted returns a string with its quotes, and its escapes decoded.
+func (l *lexer) quoted() string {
+	text := []byte{l.char()}
+	for {
+		switch c := l.at(0); {
+		case l.rest == "", l.rest == `\`:
+			l.fail("unfinished string", eof)
+		case isNewline(c):
+			l.fail("unfinished string", string(text))
+		case c == text[0]:
+			return string(append(text, l.char()))
+		case c != '\\':
+			text = append(text, l.char())
+		case isDigit(l.at(1)):
+			n, _ := strconv.Atoi(l.take(min(l.span(1, isDigit), len(`\255`)))[1:])
+			if n > 0xff {
+				l.fail("escape sequence too large", string(text))
+			}
+			text = append(text, byte(n))
+		default:
+			l.take(1)
+			c = l.char()
+			if i := strings.IndexByte("abfnrtv", c); i >= 0 {
+				c = "\a\b\f\n\r\t\v"[i]
+			}
+			text = append(text, c)
+		}
+	}
+}
+
+// equals returns where the '=' end that follow the first byte.
+func (l *lexer) equals() int { return l.span(1, func(c byte) bool { return c == '=' }) }
+
+// bracket returns the length of the long bracket that opens here, 0 if none does.
+func (l *lexer) bracket() int {
+	if l.at(0) != '[' || l.at(l.equals()) != '[' {
+		return 0
+	}
+	return l.equals() + 1
+}
+
+// long returns a long string or comment with its brackets.
+func (l *lexer) long(what string) string {
+	text := []byte(l.take(l.bracket()))
+	end := strings.ReplaceAll(string(text), "[", "]")
+	if isNewline(l.at(0)) {
+		l.char()
+	}
+	for !strings.HasPrefix(l.rest, end) {
+		if l.rest == "" {
+			l.fail("unfinished long "+what, eof)
+		}
+		text = append(text, l.char())
+	}
+	return string(text) + l.take(len(end))
+}

@@ -1,0 +1,198 @@
+package conn
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// The catalog has the libraries. A node works out what a command makes of them, and the catalog takes that if they have not
+// changed meanwhile. The client gets its reply when no node can begin a call with the old ones any more.
+//
+// Clients of a Redis Cluster send these commands to all nodes. So at their port it is no error if the change is there already.
+
+const (
+	errFlushOption   reply.Error = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
+	errRestorePolicy reply.Error = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
+)
+
+var errLibrariesFull = reply.Error(fmt.Sprintf("ERR all libraries of functions together may have %d KiB", catalog.MaxLibraryBytes>>10))
+
+// swapAgain is how long a change waits for this node to learn of one that came first.
+const swapAgain = 5 * time.Millisecond
+
+// libraryEdit returns what a command makes of the libraries, or a reply.Error. It may be called more than once.
+type libraryEdit func(was *script.Functions) (*script.Functions, error)
+
+func functionLoad(s *session.Session, r *session.LocalCall) {
+	last := len(r.Args) - 1
+	for i := 2; i < last; i++ {
+		if !is(r, i, "replace") {
+			r.Out.Error(reply.Error("ERR Unknown option given: " + oneLine(r.Args[i])))
+			return
+		}
+	}
+	if len(r.Args[last]) > catalog.MaxLibraryBytes {
+		r.Out.Error(errLibrariesFull)
+		return
+	}
+	code, replace, toAll := string(r.Args[last]), last > 2, s.Port.Cluster
+	name, err := script.LibraryName(code)
+	if err != nil {
+		r.Out.Error(libraryError(err))
+		return
+	}
+	read := sync.OnceValues(func() (*script.Functions, error) { return s.Server.Env.Scripts.ReadLibraries([]string{code}) })
+	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(was *script.Functions) (*script.Functions, error) {
+		switch old := was.Library(name); {
+		case old != nil && old.Code == code && (replace || toAll):
+			return was, nil
+		case old != nil && !replace:
+			return nil, reply.Error("ERR Library '" + name + "' already exists")
+		}
+		more, err := read()
+		if err != nil {
+			return nil, err
+		}
+		return was.With(more, replace)
+	})
+}
+
+func functionDelete(s *session.Session, r *session.LocalCall) {
+	name, toAll := string(r.Args[2]), s.Port.Cluster
+	changeFunctions(s, r, (*reply.Writer).OK, func(was *script.Functions) (*script.Functions, error) {
+		if toAll && was.Library(name) == nil {
+			return was, nil
+		}
+		return was.Without(name)
+	})
+}
+
+func functionFlush(s *session.Session, r *session.LocalCall) {
+	switch {
+	case len(r.Args) > 3:
+		r.Out.Error(badSubcommand("FUNCTION", r.Args[1]))
+	case len(r.Args) == 3 && !is(r, 2, "sync") && !is(r, 2, "async"):
+		r.Out.Error(errFlushOption)
+	default:
+		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) { return &script.Functions{}, nil })
+	}
+}
+
+func functionRestore(s *session.Session, r *session.LocalCall) {
+	given := len(r.Args) == 4
+	flush, replace := given && is(r, 3, "flush"), given && is(r, 3, "replace")
+	switch {
+	case len(r.Args) > 4:
+		r.Out.Error(badSubcommand("FUNCTION", r.Args[1]))
+		return
+	case given && !flush && !replace && !is(r, 3, "append"):
+		r.Out.Error(errRestorePolicy)
+		return
+	}
+	payload, toAll := bytes.Clone(r.Args[2]), s.Port.Cluster
+	read := sync.OnceValues(func() (*script.Functions, error) {
+		codes, err := rdb.ReadLibraries(payload)
+		if err != nil {
+			return nil, err
+		}
+		return s.Server.Env.Scripts.ReadLibraries(codes)
+	})
+	changeFunctions(s, r, (*reply.Writer).OK, func(was *script.Functions) (*script.Functions, error) {
+		more, err := read()
+		switch {
+		case err != nil || flush:
+			return more, err
+		case toAll && was.Includes(more):
+			return was, nil
+		}
+		return was.With(more, replace)
+	})
+}
+
+// changeFunctions carries out a command that changes the libraries; done writes its reply. In a transaction only the commands
+// behind it see the change. It runs again when the transaction is over, see session.Command.InTurn.
+func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.Writer), edit libraryEdit) {
+	if r.Tx != nil {
+		if next, err := edit(r.Tx.Functions()); err == nil {
+			r.Tx.UseFunctions(next)
+		}
+		return
+	}
+	var version uint64
+	swap := func(ctx context.Context) (err error) {
+		version, err = swapFunctions(ctx, s.Server, edit)
+		return err
+	}
+	// A node that does not answer is waited for until its lease is over. It gets no other one before it has the change.
+	everywhere := func(a session.Answers) bool {
+		have := 0
+		a.Each(func(_ directory.Number, v reply.Value) {
+			if uint64(v.Int) >= version {
+				have++
+			}
+		})
+		return have == len(a)
+	}
+	inCatalog(s, r, catalogWait, swap, func(r *session.LocalCall, err error) {
+		switch {
+		case err != nil:
+			r.Out.Error(libraryError(err))
+		case version == 0: // there never were any, and older nodes cannot be asked
+			done(r.Out)
+		default:
+			r.AskUntil(s, nil, everywhere, func(r *session.LocalCall, _ session.Answers) { done(r.Out) })
+		}
+	})
+}
+
+// swapFunctions changes the libraries in the catalog and on this node, and returns their version.
+func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
+	for ; ctx.Err() == nil; time.Sleep(swapAgain) {
+		if srv.Fenced() { // its libraries may be old
+			continue
+		}
+		was := srv.Env.Scripts.Functions()
+		next, err := edit(was)
+		if err != nil || slices.Equal(was.Codes(), next.Codes()) {
+			return was.Version, err
+		}
+		var swapped bool
+		if c, ok := srv.Cluster.(session.Functions); ok {
+			swapped, err = c.SwapFunctions(ctx, was, next)
+		} else {
+			swapped = srv.Env.Scripts.SetFunctions(was.Version+1, next)
+		}
+		if swapped || err != nil {
+			return was.Version + 1, err
+		}
+	}
+	return 0, reply.Error("CLUSTERDOWN this node is not in touch with most of the cluster: the libraries are as they were")
+}
+
+// functionVersionHere replies with the version of this node's libraries.
+func functionVersionHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(srv.Env.Scripts.Functions().Version))
+}
+
+// libraryError says why the libraries were not changed.
+func libraryError(err error) reply.Error {
+	switch {
+	case errors.Is(err, catalog.TooLarge):
+		return errLibrariesFull
+	case errors.Is(err, rdb.ErrFooter):
+		return "ERR DUMP payload version or checksum are wrong"
+	}
+	return plain(err)
+}

@@ -1,0 +1,61 @@
+package rdb
+
+import "errors"
+
+// maxLibraries and maxLibraryBytes bound the libraries of functions in a file or a payload.
+const (
+	maxLibraries    = 1 << 14
+	maxLibraryBytes = 4 << 20
+)
+
+var errNoLibrary = errors.New("given type is not a function")
+
+// Libraries writes the code of libraries of functions.
+func (w *Writer) Libraries(codes []string) { w.write(encodeLibraries(&w.e, codes)) }
+
+// LibrariesPayload returns the payload of FUNCTION DUMP for libraries with this code.
+func LibrariesPayload(codes []string) []byte { return AppendFooter(encodeLibraries(&Encoder{}, codes)) }
+
+func encodeLibraries(e *Encoder, codes []string) (b []byte) {
+	for _, code := range codes {
+		b = e.text(append(b, opFunction), []byte(code))
+	}
+	return b
+}
+
+// ReadLibraries returns the code of the libraries in a payload of FUNCTION DUMP. The error is ErrFooter if that is damaged.
+func ReadLibraries(payload []byte) (codes []string, err error) {
+	if !hasFooter(payload) {
+		return nil, ErrFooter
+	}
+	d := decoder{source: source{buf: payload[:len(payload)-footerBytes]}}
+	for d.err == nil && d.at < len(d.buf) {
+		op := d.byte()
+		if op != opFunction && op != opOldFunction {
+			return nil, errNoLibrary
+		}
+		codes = appendLibrary(codes, &d, op)
+	}
+	return codes, d.err
+}
+
+// appendLibrary reads the library that follows op.
+func appendLibrary(codes []string, d *decoder, op byte) []string {
+	first := ""
+	if op == opOldFunction { // release candidates of Redis 7.0 wrote name, engine and description apart
+		name := string(d.text())
+		first = "#!" + string(d.text()) + " name=" + name + "\n"
+		if d.length() != 0 {
+			d.text()
+		}
+	}
+	codes = append(codes, first+string(d.text()))
+	size := 0
+	for _, code := range codes {
+		size += len(code)
+	}
+	if len(codes) > maxLibraries || size > maxLibraryBytes {
+		d.fail("more than %d libraries of functions, or more than %d bytes of them", maxLibraries, maxLibraryBytes)
+	}
+	return codes
+}
