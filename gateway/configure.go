@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"strconv"
 	"strings"
@@ -36,6 +37,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 		"io-threads":           strconv.Itoa(loops),
 		"maxclients":           strconv.FormatInt(clients, 10),
 		"requirepass":          cfg.RequirePass,
+		"aclfile":              cfg.Users.File,
 		"enable-debug-command": cfg.EnableDebug,
 		"maxmemory":            cfg.MaxMemory,
 		"maxmemory-policy":     cfg.MaxMemoryPolicy,
@@ -52,12 +54,13 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	if cfg.Level != nil {
 		start["loglevel"] = settings.LevelWord(cfg.Level.Level())
 	}
+	maps.Copy(start, cfg.Settings)
 	store, err := settings.New(start, machine)
 	if err != nil {
 		return err
 	}
 	g.Server.Config = store
-	return nil
+	return cfg.Users.start(g.Server)
 }
 
 // machine is a node to its settings.
@@ -79,7 +82,11 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	g.keeper.settings.Store(s.Saving)
 	g.storage.obey(&s.Saving.Log)
 	s.Limits.DiskFull = g.storage.store != nil && g.storage.store.Full()
-	g.Server.Limits.Store(s.Limits)
+	users, changed := m.users(s.Users)
+	s.Limits.Users = users
+	if g.Server.Limits.Store(s.Limits); changed {
+		session.UsersChanged(g.Server)
+	}
 	g.Server.Engine.Store(s.Engine)
 	g.Node.Env.Config.Store(s.Engine)
 	g.Node.Env.Memory.SetLimit(s.Engine.MaxMemory)

@@ -66,11 +66,14 @@ type ConsoleConfig struct {
 // Access is what clients may do, how much they may take, and where people look.
 type Access struct {
 	RequirePass string
+	Users       UsersConfig
 	MaxClients  int
 	EnableDebug string // enable-debug-command: no, yes or local
 	Console     ConsoleConfig
 	// MaxMemory and MaxMemoryPolicy are as CONFIG SET takes them.
 	MaxMemory, MaxMemoryPolicy string
+	// Settings are the first values of further settings, by name, as CONFIG SET takes them.
+	Settings map[string]string
 }
 
 // Bounds of what a node can be started with.
@@ -245,6 +248,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
+	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg)
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
@@ -265,6 +269,7 @@ func (g *Gateway) open(cfg *Config) error {
 		startPartners(g, cfg)
 		g.member.run()
 		g.shutdown.joined(g.member)
+		return cfg.Users.reconcile(g)
 	}
 	return nil
 }
@@ -315,7 +320,8 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 		return nil
 	}
 	g.console, err = console.Start(console.Config{
-		Bind: cfg.Bind, Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Clients: g.at.plain, Log: cfg.Logger,
+		Bind: cfg.Bind, Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
+		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
 	})
 	if err == nil {
 		g.Server.Ports.Console.Store(int32(g.console.Addr().Port))

@@ -17,7 +17,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // ClusterConfig is how a node takes part in a cluster.
@@ -114,7 +116,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		ClientPort: g.at.plain.Port, SlotsPort: g.at.slots.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, GossipKey: c.GossipKey, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
-		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: c.founding(), Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: append(c.founding(), foundingUsers(g.Server)...), Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
 	})
@@ -211,6 +213,7 @@ func (m *member) run() {
 		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
+			pairs = append(settings.OfUsers(acl.Stored{}), pairs...) // the node's own users do not hold where the cluster has none
 			if err := g.Server.Config.Adopt(pairs); err != nil {
 				g.log.Warn("the cluster has settings that this node does not take", "error", err)
 			}

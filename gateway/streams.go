@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -23,6 +24,7 @@ func (g *Gateway) openStreams(cfg *Config) {
 	o := peer.Options{
 		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
 		Gate:      func(flags command.Flag) reply.Error { return g.Server.Scarce(flags) },
+		User:      func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
 		Ready:     g.Server.KnowsCall,
 		Recovered: g.Server.Recovered, Fenced: g.Server.Fenced,
 		Log: func(from *directory.Member, c net.Conn) {

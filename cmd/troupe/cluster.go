@@ -26,11 +26,7 @@ func clusterCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	f := cmd.PersistentFlags()
-	f.StringVar(&node.host, "host", "127.0.0.1", "`address` of a node")
-	f.IntVar(&node.port, "port", 6379, "`port` of that node")
-	f.StringVar(&node.pass, "pass", "", "`password` of the cluster (requirepass)")
-	under(f, "The node that is asked", "host", "port", "pass")
+	node.addFlags(cmd.PersistentFlags())
 	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node))
 	return cmd
 }

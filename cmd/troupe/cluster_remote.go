@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/wire"
 )
@@ -24,10 +25,19 @@ const (
 // remote is a node that the command line talks to. It connects when it is first
 // asked, and again after the connection was lost.
 type remote struct {
-	host string
-	port int
-	pass string
-	conn *wire.Conn
+	host       string
+	port       int
+	user, pass string
+	conn       *wire.Conn
+}
+
+// addFlags adds the flags that say where the node is, and how to log in.
+func (r *remote) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&r.host, "host", "127.0.0.1", "`address` of a node")
+	f.IntVar(&r.port, "port", 6379, "`port` of that node")
+	f.StringVar(&r.user, "user", "", "`name` of the user to log in as (default)")
+	f.StringVar(&r.pass, "pass", "", "`password` of that user, or of the cluster (requirepass)")
+	under(f, "The node that is asked", "host", "port", "user", "pass")
 }
 
 func (r *remote) addr() string { return net.JoinHostPort(r.host, strconv.Itoa(r.port)) }
@@ -58,10 +68,13 @@ func (r *remote) connect() error {
 		return fmt.Errorf("no node answers at %s (%w): is --host right, and can it be reached from here?", r.addr(), err)
 	}
 	r.conn = c
-	if r.pass == "" {
-		return nil
+	switch {
+	case r.user != "":
+		_, err = r.do("AUTH", r.user, r.pass)
+	case r.pass != "":
+		_, err = r.do("AUTH", r.pass)
 	}
-	if _, err = r.do("AUTH", r.pass); err != nil {
+	if err != nil {
 		r.close()
 	}
 	return err
@@ -91,6 +104,8 @@ func (r *remote) refused(text string) error {
 		return fmt.Errorf("the node at %s wants a password: give it with --pass, or in TROUPE_PASS", r.addr())
 	case code == "WRONGPASS", strings.Contains(text, "AUTH <password> called without any password"):
 		return fmt.Errorf("the node at %s does not take this password: %s", r.addr(), rest)
+	case code == "NOPERM":
+		return fmt.Errorf("%s: log in as another one with --user and --pass", rest)
 	case strings.HasPrefix(rest, "unknown command"):
 		return fmt.Errorf("what answers at %s is no node of Troupe: name one with --host and --port", r.addr())
 	case code == "ERR":

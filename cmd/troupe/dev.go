@@ -62,7 +62,7 @@ func devCommand() *cobra.Command {
 	under(f, "Clients", "port", "slots-port")
 	under(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
-		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) {
+		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) && !locksDevOut(flag) {
 			f.AddFlag(flag)
 		}
 	})
@@ -74,6 +74,9 @@ const (
 	passwordFlag = "requirepass"
 	childFlag    = "dev-child"
 )
+
+// locksDevOut tells whether a node's flag could keep `troupe dev` from watching its nodes, which it does as the default user.
+func locksDevOut(f *pflag.Flag) bool { return f.Name == "user" || f.Name == "aclfile" }
 
 func isDevFlag(name string) bool {
 	for _, f := range devFlags {

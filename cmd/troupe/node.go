@@ -96,6 +96,7 @@ func nodeCommand() *cobra.Command {
 	f.Var(&appendOnly, "appendonly", "`yes` keeps every change in --dir at once, no only saves dump.rdb there")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
 	under(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
+	addUserFlags(f, &cfg)
 	member.add(f)
 	f.BoolVar(&child, childFlag, false, "started by `troupe dev`, which greets for all nodes and ends them")
 	_ = f.MarkHidden(childFlag) // it is there
@@ -188,7 +189,7 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
 	}
 	command := terminal.StyleOf(w).Strong
-	password := g.Server.Config.Value("requirepass") != "" // the cluster's
+	password := !g.Server.Limits.Load().Users.Open() // the cluster's
 	auth, target := "", nodeFlags(host, addr.Port, password)
 	if password {
 		auth = " -a <password>"

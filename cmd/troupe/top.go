@@ -38,11 +38,7 @@ func topCommand() *cobra.Command {
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}
-	f := cmd.Flags()
-	f.StringVar(&node.host, "host", "127.0.0.1", "`address` of a node")
-	f.IntVar(&node.port, "port", 6379, "`port` of that node")
-	f.StringVar(&node.pass, "pass", "", "`password` of the cluster (requirepass)")
-	under(f, "The node that is asked", "host", "port", "pass")
+	node.addFlags(cmd.Flags())
 	return cmd
 }
 

@@ -148,7 +148,7 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(variable(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
+		if _, none := f.Annotations[noVariable]; none || f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
 			return // images have TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {

@@ -58,6 +58,8 @@ func (s *State) change(e *Entry) Result {
 		return s.moveAbort(c.MoveAbort)
 	case *troupev1.CatalogEntry_Settings:
 		return s.set(c.Settings.GetSettings())
+	case *troupev1.CatalogEntry_SettingsSwap:
+		return swapSettings(s, c.SettingsSwap)
 	case *troupev1.CatalogEntry_ScriptLoad:
 		return s.loadScript(c.ScriptLoad)
 	case *troupev1.CatalogEntry_ScriptFlush:

@@ -9,7 +9,7 @@ import (
 )
 
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
-// level, 2 those of rests, 3 knows witnesses, and 4 functions. Versions from before are of level 0, and know none.
+// level, 2 those of rests, 3 knows witnesses, and 4 functions and users. Versions from before are of level 0, and know none.
 const Level = 4
 
 // levelOfWitnesses is the first one at which a member can be a witness.

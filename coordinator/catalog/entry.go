@@ -42,12 +42,8 @@ func NewLead(term uint64) *Entry {
 // NewJoin makes m a member, or one again. The catalog sets its number and state. It is refused if the cluster
 // has other values for these settings, pairs of name and value.
 func NewJoin(m Member, keys []Keys, at int64, settings ...string) *Entry {
-	claims := encodeSettings(settings)
-	for _, c := range claims {
-		c.Value = digest(m.ID, c.GetName(), c.GetValue())
-	}
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
-		Member: m.describe(), At: at, Keys: encodeKeys(keys), Claims: claims,
+		Member: m.describe(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
 	}}}
 }
 

@@ -22,6 +22,8 @@ const (
 	MaxSettingName  = 128
 	MaxSettingValue = 64 << 10
 	MaxSettingBytes = 128 << 10
+	// MaxUsersBytes bounds UsersSetting, beside MaxSettingBytes. That is about three thousand users.
+	MaxUsersBytes = 384 << 10
 	// MaxScripts and MaxScriptBytes bound the library of scripts, MaxScript one of
 	// them.
 	MaxScripts     = 8192

@@ -49,6 +49,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 		name := fmt.Sprint(i)
 		s.settings = append(s.settings, setting{name, long(MaxSettingBytes/MaxSettings - len(name))})
 	}
+	s.settings = append(s.settings, setting{UsersSetting, long(MaxUsersBytes)})
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
@@ -79,5 +80,31 @@ func TestSettingsAreBoundedTogether(t *testing.T) {
 	}
 	if v, _ := s.Setting("d"); v != half[9:] {
 		t.Error("the last one was not taken")
+	}
+}
+
+func TestSettingsSwap(t *testing.T) {
+	s, apply := founded(t, 1, "a")
+	swap := func(before, after string) *Entry {
+		return NewSettingsSwap([]string{UsersSetting, before}, []string{UsersSetting, after})
+	}
+	most := strings.Repeat("x", MaxUsersBytes)
+	for i, c := range []struct {
+		want Refusal
+		e    *Entry
+	}{
+		{Accepted, swap("", "1")},
+		{Accepted, swap("", "1")}, // proposed twice
+		{StaleEpoch, swap("", "2")},
+		{TooLarge, swap("1", most+"x")},
+		{Accepted, swap("1", most)},
+		{Accepted, NewSettings("other", "has room")},
+	} {
+		if got := apply(c.e).Refused; got != c.want {
+			t.Errorf("entry %d: %v, want %v", i, got, c.want)
+		}
+	}
+	if s.level = levelOfSwaps - 1; apply(swap(most, "3")).Refused != OldVersion {
+		t.Error("a cluster with older nodes takes the entry")
 	}
 }

@@ -22,13 +22,14 @@ func (s *State) set(e []*troupev1.CatalogSetting) Result {
 		switch {
 		case name == "":
 			return refuse(Malformed)
-		case len(name) > MaxSettingName || len(v.GetValue()) > MaxSettingValue:
+		case len(name) > MaxSettingName || len(v.GetValue()) > MaxSettingValue && name != UsersSetting || len(v.GetValue()) > MaxUsersBytes:
 			return refuse(TooLarge)
 		}
 		if _, ok := s.findSetting(name); !ok {
 			created[name] = true
 		}
 	}
+	delete(next, UsersSetting)
 	size := 0
 	for name, length := range next { // the order is not seen
 		size += len(name) + length

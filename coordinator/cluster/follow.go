@@ -76,6 +76,7 @@ func (f *follower) look() {
 	if d == nil {
 		return
 	}
+	f.configure() // before a lease counts: it must not be used with older users
 	if f.last == nil || d.Epoch > f.last.Epoch {
 		if f.last == nil || d.ClusterID != f.last.ClusterID {
 			origin, r := f.c.store.origin()
@@ -101,6 +102,11 @@ func (f *follower) look() {
 		f.c.o.Logger.Warn("another node has taken over this one's shards while it did not answer: its part in the cluster is over")
 		f.hooks.Deposed()
 	}
+	f.flush()
+}
+
+// configure calls the hook if settings have changed.
+func (f *follower) configure() {
 	var pairs []string
 	var epoch uint64
 	f.c.store.with(func(s *catalog.State) {
@@ -112,7 +118,6 @@ func (f *follower) look() {
 		f.settings = epoch
 		f.hooks.Settings(pairs)
 	}
-	f.flush()
 }
 
 // Functions returns the libraries of functions that this node's replica of the catalog has.

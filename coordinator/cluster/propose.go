@@ -143,3 +143,11 @@ func addKeys(c *Cluster, join *troupev1.CatalogJoin) {
 		}
 	})
 }
+
+// SwapSettings sets the settings after if the cluster has the settings before, both pairs of name and value.
+func SwapSettings(ctx context.Context, c *Cluster, before, after []string) (swapped bool, err error) {
+	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -82,6 +82,7 @@ type sortQuery struct {
 func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	q.count = -1
 	readOnly := t.Cmd.Flags&command.ReadOnly != 0
+	restricted := t.Call.User != nil && !t.Call.User.MayReadAllWith(t.Cmd, t.Args)
 	for i := 2; i < len(t.Args); i++ {
 		word, left := t.Args[i], len(t.Args)-i-1
 		switch {
@@ -105,9 +106,17 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			i++
 		case engine.IsWord(word, "BY") && left >= 1:
 			by := readPattern(t.Args[i+1])
+			if by.kind == patternKeys && restricted {
+				t.Out.Error("ERR BY" + errSortDenied)
+				return q, false
+			}
 			q.by, q.unsorted = &by, q.unsorted || by.kind != patternKeys
 			i++
 		case engine.IsWord(word, "GET") && left >= 1:
+			if restricted {
+				t.Out.Error("ERR GET" + errSortDenied)
+				return q, false
+			}
 			q.gets = append(q.gets, readPattern(t.Args[i+1]))
 			i++
 		default:
@@ -118,6 +127,8 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	q.skip = max(q.skip, 0)
 	return q, true
 }
+
+const errSortDenied reply.Error = " option of SORT denied due to insufficient ACL permissions."
 
 // sortPattern is the argument of a BY or GET: the name of a key, around the element, and
 // perhaps a field of the hash there.

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -64,6 +65,8 @@ type outside struct {
 	Tracking *engine.Tracking
 	// Ran takes the commands that a script has called, once it has ended. It keeps nothing of the list. It may be nil.
 	Ran func(calls []ScriptCall)
+	// Denied takes what a script was denied, on the goroutine of its client. Calls with a User need it.
+	Denied func(client Local, user *acl.User, d acl.Denial)
 	// Monitored tells that somebody wants to see the commands that scripts call, with their words.
 	Monitored atomic.Bool
 	// Emptied tells clients to forget all copies, as databases were emptied or exchanged. It may be nil.

@@ -47,6 +47,7 @@ var tooLong = &unwinding{escalate{}}
 type scriptRun struct {
 	req    script.Request
 	caller scriptCaller
+	keys   []command.KeyPos // for acl.User.Check
 }
 
 // eval is EVAL and EVAL_RO.
@@ -310,12 +311,6 @@ func (c *scriptCaller) gate(info *command.Info) reply.Error {
 	return ""
 }
 
-// CheckACL implements script.ACLChecker: every client may send every command.
-func (c *scriptCaller) CheckACL(args [][]byte) (known, allowed bool) {
-	info, err := c.t.env.Table.Resolve(args)
-	return info != nil && err == "", true
-}
-
 func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	info := c.t.env.Table.Lookup(args[0])
 	if info == nil {
@@ -331,7 +326,11 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, errScriptArity
 	case info.Flags&command.NoScript != 0 && !(info.Flags&command.Debugging != 0 && c.t.env.ScriptsDebug.Load()):
 		return info, errScriptDenied
-	case c.readOnly && info.Flags&(command.Write|command.MayReplicate) != 0:
+	}
+	if err := c.denied(info, args); err != "" {
+		return info, err
+	}
+	if c.readOnly && info.Flags&(command.Write|command.MayReplicate) != 0 {
 		return info, errScriptWrite
 	}
 	return info, ""

@@ -100,9 +100,7 @@ type Call struct {
 	// connection has ended by then. Only calls by messages need it: for Local, Block and the
 	// functions that programs defer.
 	Post func(func())
-	// Gate tells why a command with these flags must not run now (memory, replicas), "" if it
-	// may. Scripts call it before their first write, on any goroutine. Nil: it always may.
-	Gate func(command.Flag) reply.Error
+	Rules
 	// Block is called when the program blocks; nil where it must not (in EXEC and scripts).
 	Block func(*Blocked)
 	// Waited tells that the call runs again after it was blocked. Then it passes over keys of

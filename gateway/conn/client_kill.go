@@ -58,11 +58,15 @@ const (
 type filter struct {
 	id                int64
 	addr, laddr, kind string
+	user              []byte // nil: any
 	spareMe, old      bool
 }
 
 func clientKill(s *session.Session, r *session.LocalCall) {
 	f, err := parseFilter(r.Args)
+	if err == "" && f.user != nil && usersOf(s.Server).Find(string(f.user)) == nil {
+		err = reply.Error("ERR No such user '" + oneLine(f.user) + "'")
+	}
 	if err != "" {
 		r.Out.Error(err)
 		return
@@ -139,9 +143,7 @@ func (f *filter) option(name, value []byte) (err reply.Error) {
 	case sameWord(name, "laddr"):
 		f.laddr = string(value)
 	case sameWord(name, "user"):
-		if string(value) != defaultUser {
-			err = reply.Error("ERR No such user '" + oneLine(value) + "'")
-		}
+		f.user = append([]byte{}, value...)
 	case sameWord(name, "skipme") && sameWord(value, "yes"):
 		f.spareMe = true
 	case sameWord(name, "skipme") && sameWord(value, "no"):
@@ -154,7 +156,8 @@ func (f *filter) option(name, value []byte) (err reply.Error) {
 
 func (f *filter) admits(c *session.Session) bool {
 	return (f.id == 0 || uint64(f.id) == c.ID) && (f.addr == "" || f.addr == c.Conn.Remote) &&
-		(f.laddr == "" || f.laddr == c.Conn.Local) && (f.kind == "" || f.kind == typeOf(c))
+		(f.laddr == "" || f.laddr == c.Conn.Local) && (f.kind == "" || f.kind == typeOf(c)) &&
+		(f.user == nil || string(f.user) == c.Info().User.Name)
 }
 
 // killAll closes the clients of this node that the filter admits and returns how

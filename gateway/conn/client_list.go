@@ -266,7 +266,7 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	number("tot-mem", int64(i.Unread+i.Unsent+i.QueuedBytes))
 	text("events", eventsOf(i))
 	text("cmd", i.Command)
-	text("user", defaultUser)
+	text("user", i.User.Name)
 	number("redir", tracking.Redirect(i.Tracking))
 	number("resp", int64(i.Proto))
 	if i.Library != [2]string{} { // Redis 7.0 does not show it

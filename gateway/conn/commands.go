@@ -12,7 +12,7 @@ import (
 )
 
 // Commands are the commands of this package.
-var Commands = slices.Concat(clusterCommands, functionCommands, troupeCommands, laterCommands, []session.Command{
+var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, troupeCommands, laterCommands, []session.Command{
 	{Row: &authRow, Run: auth},
 	{Row: &bgrewriteaofRow, Run: bgrewriteaof},
 	{Row: &bgsaveRow, Run: bgsave},
@@ -126,9 +126,11 @@ func integer(r *session.LocalCall, i int, otherwise reply.Error) (int64, bool) {
 	return n, ok
 }
 
+// maxEcho is how much of a wrong word Redis repeats in an error.
+const maxEcho = 128
+
 // badSubcommand answers arguments that a container knows nothing to do with.
 func badSubcommand(container string, word []byte) reply.Error {
-	const maxEcho = 128 // as much of the word as Redis repeats
 	return reply.Error("ERR unknown subcommand or wrong number of arguments for '" +
 		oneLine(word[:min(len(word), maxEcho)]) + "'. Try " + container + " HELP.")
 }

@@ -67,11 +67,7 @@ func setHere(s *session.Session, r *session.LocalCall, pairs [][]byte) {
 // configSetHere tells whether the node obeys settings yet: it is the catalog that
 // gives them to it.
 func configSetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	wide := make([]string, len(args))
-	for i := range args {
-		wide[i] = string(args[i])
-	}
-	if obeys(srv, wide) {
+	if obeys(srv, textsOf(args)) {
 		w.Int(1)
 	} else {
 		w.Int(0)

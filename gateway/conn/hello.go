@@ -60,7 +60,7 @@ func hello(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if !s.Authed && s.Server.Limits.Load().Password != "" {
+	if !s.Authed && !usersOf(s.Server).Open() {
 		r.Out.Error(errHelloNoAuth)
 		return
 	}
@@ -75,7 +75,7 @@ func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
 		more := len(r.Args) - 1 - i
 		switch {
 		case is(r, i, "auth") && more >= 2:
-			if err := authenticate(s, r.Args[i+1], r.Args[i+2]); err != "" {
+			if err := session.Login(s, r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
 				return err
 			}
 			i += 2

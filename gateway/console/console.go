@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/metrics"
+	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -40,7 +41,7 @@ type Config struct {
 	Port      int
 	PortGiven bool // never take another
 	Server    *session.Server
-	Clients   *net.TCPAddr // where the node's clients connect
+	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
 	Log       *slog.Logger
 }
 
@@ -112,13 +113,13 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /metrics", metrics.Handler(c.cfg.Server))
 	mux.Handle("GET /scrape", metrics.Handler(c.cfg.Server)) // where scrape jobs name a target, it is this node
 	mux.HandleFunc("POST /login", c.login)
-	mux.Handle("GET /live", c.guard.only(c.live))
-	mux.Handle("GET /view", c.guard.only(c.view))
-	mux.Handle("GET /past", c.guard.only(c.past))
-	mux.Handle("GET /commands", c.guard.only(c.commands))
+	mux.Handle("GET /live", c.guard.watchers(c.live))
+	mux.Handle("GET /view", c.guard.watchers(c.view))
+	mux.Handle("GET /past", c.guard.watchers(c.past))
+	mux.Handle("GET /commands", c.guard.watchers(c.commands))
 	mux.Handle("GET /log", c.guard.only(c.log))
-	mux.Handle("GET /names", c.guard.only(c.names))
-	mux.Handle("POST /run", c.guard.only(c.run))
+	mux.Handle("GET /names", c.guard.watchers(c.names))
+	mux.Handle("POST /run", c.guard.watchers(c.run))
 	mux.Handle("GET /", page())
 	return c.guard.outer(c.watcher.isPage, mux)
 }
@@ -149,8 +150,12 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	to := http.NewResponseController(w)
 	c.watcher.askAll(time.Now())
 	for v := c.now(r); ; {
+		user := c.guard.loggedIn(r)
+		if user == nil || !c.guard.mayWatch(user) {
+			return
+		}
 		_ = to.SetWriteDeadline(time.Now().Add(writeWait))
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", v); err != nil || to.Flush() != nil {
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", hideInView(user, v)); err != nil || to.Flush() != nil {
 			return
 		}
 		select {
@@ -174,7 +179,7 @@ func (c *Console) view(w http.ResponseWriter, r *http.Request) {
 	c.watcher.askAll(time.Now())
 	time.Sleep(viewWait)
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(c.now(r)) // who asked may have gone
+	_, _ = w.Write(hideInView(userOf(r), c.now(r))) // who asked may have gone
 }
 
 // viewWait is how long other nodes have to answer where one view is asked for.
@@ -236,7 +241,7 @@ func (c *Console) names(w http.ResponseWriter, r *http.Request) {
 	if !whole {
 		sum.At = 0
 	}
-	sum.Patterns = all.List()
+	sum.Patterns = readable(userOf(r), all.List(), func(p figures.Pattern) string { return p.Name })
 	answer(w, sum)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -12,8 +11,10 @@ import (
 
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/wire"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 const (
@@ -28,6 +29,9 @@ type order struct {
 	DB    int      `json:"db"`
 	// Unlocked: the page was unlocked, so it may change things.
 	Unlocked bool `json:"unlocked"`
+
+	user   *acl.User
+	remote string // the browser's address
 }
 
 // outcome is what came of it.
@@ -40,7 +44,7 @@ type outcome struct {
 
 // run runs one command. Without being unlocked it runs only what changes nothing.
 func (c *Console) run(w http.ResponseWriter, r *http.Request) {
-	var o order
+	o := order{user: userOf(r), remote: r.RemoteAddr}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&o); err != nil {
 		http.Error(w, "this is no command", http.StatusBadRequest)
 		return
@@ -75,16 +79,17 @@ func (c *Console) carryOut(o *order) outcome {
 	case !o.Unlocked && changes(info):
 		return outcome{Text: "Not done: this page is read only. Press u to unlock it for 10 minutes.", Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
-		return c.flush(o.DB, info, args)
+		return c.flush(o, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
 		return failed("This page cannot wait for what comes later: use redis-cli for " + strings.ToUpper(info.FullName))
 	}
-	return c.ask(o.DB, args)
+	return c.ask(o, args)
 }
 
 // harmless are commands for administrators that change nothing.
 var harmless = map[string]bool{
 	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true, "troupe|figures": true,
+	"acl|whoami": true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true, "acl|genpass": true,
 	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true, "lastsave": true,
 }
 
@@ -95,29 +100,26 @@ func changes(info *command.Info) bool {
 }
 
 // flush deletes all keys only if the cluster's name is there as the last word: nobody types that by accident.
-func (c *Console) flush(db int, info *command.Info, args [][]byte) outcome {
+func (c *Console) flush(o *order, info *command.Info, args [][]byte) outcome {
 	d := c.cfg.Server.Env.Where.Load()
 	name := cmp.Or(d.Cluster, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
-		return c.ask(db, args[:last])
+		return c.ask(o, args[:last])
 	}
-	keys := c.ask(db, [][]byte{[]byte("dbsize")}).Text
+	keys := c.ask(o, [][]byte{[]byte("dbsize")}).Text
 	return outcome{Failed: true, Locked: true, Text: fmt.Sprintf("Not done yet: this deletes %s on %d shards. To do it, type: %s %s",
 		health.Count(strings.TrimPrefix(keys, "(integer) "), "key"), len(d.Assignments), strings.ToUpper(info.Name), name)}
 }
 
-// ask sends the command to this node, as its client.
-func (c *Console) ask(db int, args [][]byte) outcome {
-	at := *c.cfg.Clients
-	if at.IP.IsUnspecified() {
-		at.IP = net.IPv4(127, 0, 0, 1)
-	}
-	conn, err := wire.Dial(at.String(), dialWait)
+// ask sends the command to this node, as a client that is logged in as the order's user.
+func (c *Console) ask(o *order, args [][]byte) outcome {
+	sock, err := c.cfg.Connect(session.OpenAs(&c.cfg.Server.Ports.Plain, o.user, o.remote))
 	if err != nil {
 		return failed("This node does not take connections: " + err.Error())
 	}
+	conn := wire.Over(sock)
 	defer conn.Close()
-	for _, first := range c.greeting(db) {
+	for _, first := range greeting(o.DB) {
 		if v, err := conn.Do(dialWait, first...); err != nil || v.Kind == wire.Error {
 			return failed("This node does not let its own page in: " + string(v.Text))
 		}
@@ -130,14 +132,12 @@ func (c *Console) ask(db int, args [][]byte) outcome {
 	if err != nil {
 		return failed("No answer: " + err.Error())
 	}
+	hideInReply(o.user, c.cfg.Server.Table, args, &v)
 	return outcome{Text: asCli(v, ""), Value: plain(v), Failed: v.Kind == wire.Error || v.Kind == wire.BlobError}
 }
 
-func (c *Console) greeting(db int) (commands [][]string) {
-	if password := c.guard.password(); password != "" {
-		commands = append(commands, []string{"AUTH", password})
-	}
-	commands = append(commands, []string{"CLIENT", "SETNAME", "console"})
+func greeting(db int) [][]string {
+	commands := [][]string{{"HELLO", "2", "SETNAME", "console"}} // every user may say that
 	if db != 0 {
 		commands = append(commands, []string{"SELECT", strconv.Itoa(db)})
 	}

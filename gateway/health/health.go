@@ -32,6 +32,7 @@ type Finding struct {
 	Why   string `json:"why"`            // what it costs whom, and what happens next
 	Cure  string `json:"cure"`           // a command that helps, as a client says it; "": none is needed
 	Does  string `json:"does,omitempty"` // what that does, as a button says it
+	Key   string `json:"key,omitempty"`  // that Why or Cure names, for users who may not see it
 }
 
 // Cluster is what is judged.
@@ -204,7 +205,7 @@ func hotKey(c *Cluster) *Finding {
 	}
 	k := &hot[0]
 	return &Finding{
-		Name: "hot_key", Level: Warn, Say: fmt.Sprintf("One key takes %.0f %% of all time.", 100*k.Part),
+		Name: "hot_key", Key: k.Name, Level: Warn, Say: fmt.Sprintf("One key takes %.0f %% of all time.", 100*k.Part),
 		Why: fmt.Sprintf("%s is asked for %.0f times a second. One shard has it, so more nodes do not help: let clients keep it (CLIENT TRACKING), or spread it over several keys.", k.Name, k.Calls),
 	}
 }

@@ -52,8 +52,14 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 			done = true
 		}
 	}()
+	rules := saga.Rules{Gate: s.net.Gate}
+	if r.User != nil {
+		if rules.User = s.net.User(string(r.User)); rules.User == nil {
+			return false
+		}
+	}
 	if s.loop.runner == nil {
 		s.loop.runner = s.net.env.NewRunner()
 	}
-	return s.loop.runner.Inline(&saga.Call{Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Gate: s.net.Gate, Client: r.Client})
+	return s.loop.runner.Inline(&saga.Call{Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Rules: rules, Client: r.Client})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -37,6 +38,8 @@ type Options struct {
 	LoopOf func(worker any) *Loop
 	// Gate tells why a command with these flags must not run here now, "" if it may.
 	Gate func(command.Flag) reply.Error
+	// User returns the user of a call, nil if this node has none of that name.
+	User func(name string) *acl.User
 	// Ready tells whether this node has the script of a call. If not, it fetches the script for the next call.
 	Ready func(cmd *command.Info, args [][]byte) bool
 	// Fenced tells that the node may not serve its shards just now.

@@ -17,7 +17,7 @@ func (n *Net) plain(c net.Conn) (net.Conn, error) {
 	if _, encrypted := c.(*tls.Conn); !encrypted || n.shared {
 		return c, nil
 	}
-	near, far, err := pair()
+	near, far, err := netloop.Pair()
 	if err != nil {
 		c.Close()
 		return nil, err

@@ -75,7 +75,7 @@ func New() *Hub {
 // Attach joins the hub to its node, once, before there are clients.
 func (h *Hub) Attach(srv *session.Server) {
 	h.server = srv
-	srv.Hub = h
+	srv.Hub, srv.Guard.MayListen = h, mayListen
 	if srv.Streams != nil {
 		srv.Streams.Listen(topicInterest, h.receiveInterest)
 		srv.Streams.Listen(topicMessage, h.receive(false))
@@ -86,6 +86,19 @@ func (h *Hub) Attach(srv *session.Server) {
 
 // of returns the hub of a session's node.
 func of(s *session.Session) *Hub { return s.Server.Hub.(*Hub) }
+
+// mayListen implements session.Guard.MayListen.
+func mayListen(s *session.Session) bool {
+	sub := of(s).subscriber(s)
+	for k := channel; sub != nil && k <= shardChannel; k++ {
+		for name := range sub.topics[k] { // only the session's own loop changes them
+			if !s.User.MayListen([]byte(name), k == pattern) {
+				return false
+			}
+		}
+	}
+	return true
+}
 
 // Counts implements session.Hub.
 func (h *Hub) Counts() (clients, channels, patterns, shardChannels int) {

@@ -61,6 +61,12 @@ type Settings interface {
 	SetSettings(ctx context.Context, pairs ...string) error
 }
 
+// SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, a Config for its own.
+type SettingsSwapper interface {
+	// SwapSettings sets the settings after if those before hold, both pairs of name and value.
+	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
+}
+
 // Library is what a Cluster that stores scripts implements: they survive the nodes that know them.
 type Library interface {
 	// LoadScript keeps a script.

@@ -25,6 +25,9 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: in, Args: call.Args,
 		Epoch: f.dir.Assignments[w.srv.Env.Slots.Shard(in)].Epoch, Client: call.Client,
 	}
+	if call.User != nil {
+		w.remote.User = []byte(call.User.Name)
+	}
 	sent := w.loop.Call(to, &w.remote, conn, (*delegated)(f), ticket)
 	w.remote.Args = nil // they are the connection's
 	return sent

@@ -158,6 +158,9 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 	s := r.s
 	call.Now, call.Out, call.Local, call.Client = s.w.clock(), out, s, clientOf(s)
+	if s.User.Restricted {
+		call.User = s.User
+	}
 	if s.Port.Cluster {
 		call.Node = s.Server.Env.Where.Load()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -54,7 +55,7 @@ func newClientOf(t testing.TB, coldKeys int) *client {
 		shard.Mailbox.Release()
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
-	server.Limits.Store(&session.Limits{MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})
+	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})
 	c := &client{conn: &netloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli()) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
@@ -156,4 +157,10 @@ func BenchmarkHot(b *testing.B) {
 			}
 		})
 	}
+}
+
+// openAccess has only the default user.
+func openAccess() session.Access {
+	users, _ := acl.Read(nil, acl.Stored{})
+	return session.Access{Users: users}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
@@ -22,6 +23,9 @@ import (
 func (s *Session) endTurn() {
 	if s.posts.stale.some.Load() {
 		tellStale(s)
+	}
+	if s.User == acl.Nobody {
+		closeDeleted(s)
 	}
 	s.Publish(0)
 	s.closeOverLimit()

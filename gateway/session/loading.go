@@ -66,7 +66,7 @@ func (srv *Server) Loaded(open func() error) error {
 	srv.clients = make(map[uint64]*Session, len(early))
 	for _, s := range early {
 		s.ID = srv.newClientID() // the node has its number now
-		s.Authed = s.Authed || srv.Limits.Load().Password == ""
+		confirmLogin(s, srv.Limits.Load().Users)
 		srv.clients[s.ID] = s
 	}
 	srv.loading.why.Store(nil)

@@ -105,6 +105,9 @@ func exec(s *Session, r *LocalCall) {
 		r.Out.Error(reply.ErrExecAbort)
 		return
 	}
+	if s.User.Restricted {
+		checkQueue(s, q.commands)
+	}
 	if t.selected == nil {
 		t.selected = func(db int) { s.DB = db }
 	}

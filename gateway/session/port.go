@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // Port is one of the two ports at which a node serves clients. At the plain port it is a redis-server
@@ -33,6 +34,11 @@ func (srv *Server) SetPorts(plain, slots int, clusterEnabled bool) {
 
 // Open is the netloop.Opener of the port's clients.
 func (p *Port) Open(c *netloop.Conn, w any) netloop.Session {
+	return p.open(c, w, isLoopback(c.Remote), nil)
+}
+
+// open opens a session. Protected mode does not refuse a trusted client. user is who it is logged in as, or nil.
+func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloop.Session {
 	srv := p.server
 	if srv.Loading() != "" {
 		srv.loading.mu.RLock()
@@ -43,12 +49,15 @@ func (p *Port) Open(c *netloop.Conn, w any) netloop.Session {
 		return nil
 	}
 	limits := srv.Limits.Load()
-	if limits.ProtectedMode && limits.Password == "" && srv.NonLoopback && !isLoopback(c.Remote) {
+	if limits.ProtectedMode && limits.Users.Open() && srv.NonLoopback && !trusted {
 		srv.Stats.Rejected.Add(1)
 		c.W.Error(cmp.Or(srv.Loading(), errProtected)) // the cluster may have a password
 		return nil
 	}
 	s := newSession(p, c, w.(*worker))
+	if user != nil {
+		s.User, s.Authed = user, true
+	}
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	if len(srv.clients) >= limits.MaxClients {

@@ -153,10 +153,17 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	switch {
 	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn.Remote):
 		return info, errDebugRefused
-	case !s.Authed && info.Flags&command.NoAuth == 0 && s.Server.Limits.Load().Password != "":
+	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.Open():
 		return info, reply.ErrNoAuth
 	case s.tx.queue != nil && info.Flags&command.NoMulti != 0:
 		return info, errNotInMulti
+	}
+	if s.User.Restricted {
+		if err := denied(s, info, args); err != "" {
+			return info, err
+		}
+	}
+	switch {
 	case s.Subs > 0 && !s.Conn.W.Resp3() && info.Flags&command.WhileSubscribed == 0:
 		return info, errSubscribed(info.FullName)
 	case s.Server.loading.why.Load() != nil && awaits(info):

@@ -5,6 +5,7 @@ import "github.com/troupedb/troupe/shard/command"
 // Commands are the commands of transactions.
 var Commands = []Command{
 	{Row: &busyRow, Here: busyHere},
+	{Row: &deniedRow, Run: answerDenied},
 	{Row: &discardRow, Run: discard},
 	{Row: &execRow, Run: exec},
 	{Row: &multiRow, Run: multi},

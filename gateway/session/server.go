@@ -72,7 +72,7 @@ type Sagas interface {
 // Limits are the settings that sessions read at every command or connection. CONFIG SET replaces them as a
 // whole.
 type Limits struct {
-	Password      string // requirepass, "" for none
+	Access
 	MaxClients    int
 	MaxBulk       int64 // proto-max-bulk-len
 	MaxQuery      int64 // client-query-buffer-limit
@@ -101,6 +101,7 @@ const (
 
 // Config is the node's settings as CONFIG sees them.
 type Config interface {
+	SettingsSwapper
 	// Get returns the settings whose names match one of the patterns.
 	Get(patterns [][]byte) []ConfigPair
 	// Set takes pairs of name and value, all or none. The error is the client's
@@ -168,6 +169,7 @@ type Server struct {
 
 // Services are what commands use that concerns the whole node.
 type Services struct {
+	Guard    Guard
 	Hub      Hub
 	Config   Config
 	Cluster  Cluster // nil: the node is not in a cluster
@@ -273,6 +275,7 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	weighRest(srv)
 	srv.lease.Store(math.MaxInt64)
 	env.Ran = func(calls []saga.ScriptCall) { ran(srv, calls) }
+	env.Denied = deniedInScript
 	byRow := map[*command.Row]Command{}
 	for _, c := range commands {
 		byRow[c.Row] = c

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -36,7 +37,8 @@ type Session struct {
 // ConnSettings are what a client has set for its connection. RESET resets them.
 type ConnSettings struct {
 	DB      int
-	Name    string // as CLIENT SETNAME has it
+	Name    string    // as CLIENT SETNAME has it
+	User    *acl.User // the default one until it logs in
 	Authed  bool
 	NoEvict bool // kept for CLIENT LIST
 	NoTouch bool // its commands leave the access clocks of keys as they are
@@ -85,7 +87,8 @@ func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
 
 // restore sets the settings of a new connection.
 func (s *Session) restore() {
-	s.ConnSettings = ConnSettings{Authed: s.Server.Limits.Load().Password == "" && s.Server.Loading() == ""}
+	users := s.Server.Limits.Load().Users
+	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.Open() && s.Server.Loading() == ""}
 	s.Conn.W.Proto = reply.RESP2
 	s.Publish(0)
 }
@@ -101,7 +104,13 @@ func (s *Session) Reset() {
 }
 
 // Refresh applies settings, and the session's own authentication, that have changed during a turn.
-func (s *Session) Refresh() { s.input.refresh(s.Server.Limits.Load(), s.Authed) }
+func (s *Session) Refresh() {
+	l := s.Server.Limits.Load()
+	if l != s.input.settings && !s.posts.closed.Load() {
+		followUser(s, l.Users)
+	}
+	s.input.refresh(l, s.Authed || l.Users.Open() && s.Server.Loading() == "")
+}
 
 // Info describes the session. It may be called from any goroutine.
 func (s *Session) Info() ClientInfo {

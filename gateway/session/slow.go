@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -174,10 +175,11 @@ const (
 
 // secrets are the words behind which passwords stand, and how many.
 var secrets = map[string]map[string]int{
-	"auth":       {"auth": 2},
-	"hello":      {"auth": 2},
-	"migrate":    {"auth": 1, "auth2": 2},
-	"config|set": {"requirepass": 1},
+	"acl|setuser": {"setuser": math.MaxInt},
+	"auth":        {"auth": 2},
+	"hello":       {"auth": 2},
+	"migrate":     {"auth": 1, "auth2": 2},
+	"config|set":  {"requirepass": 1},
 }
 
 // logged returns a copy of a command's words as the log shows them: shortened, and without passwords.
@@ -200,10 +202,8 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 		return shown
 	}
 	for i, word := range shown {
-		for at := range behind[strings.ToLower(string(word))] {
-			if i+1+at < len(shown) {
-				shown[i+1+at] = []byte("(redacted)")
-			}
+		for at := range min(behind[strings.ToLower(string(word))], len(shown)-i-1) {
+			shown[i+1+at] = []byte("(redacted)")
 		}
 	}
 	return shown

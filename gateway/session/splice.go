@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -27,10 +28,12 @@ func (srv *Server) wide(cmd *command.Info, args [][]byte) bool {
 }
 
 // postpone returns the commands of a transaction that concern all nodes, if there are other nodes or one of them
-// writes: libraries must not change for a transaction that may still be undone.
+// writes: libraries and users must not change for a transaction that may still be undone.
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
-	writes := func(q saga.Queued) bool { return q.Cmd.Route == command.RouteLocal && q.Cmd.Flags&command.Write != 0 }
+	writes := func(q saga.Queued) bool {
+		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || strings.HasPrefix(q.Cmd.FullName, "acl|"))
+	}
 	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 && !slices.ContainsFunc(queue, writes) {
 		return nil
 	}

@@ -25,7 +25,7 @@ func (o *overhearing) Turn(w any) bool {
 // once they have answered or the client has gone.
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
-	srv.Limits.Store(&session.Limits{MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
+	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
 	o := &overhearing{Server: srv}
 	driver, err := netloop.New(netloop.Options{Loops: 1}, o, func() int { return 0 })
 	if err != nil {

@@ -258,7 +258,7 @@ func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
 
 func TestStartValues(t *testing.T) {
 	s, h := newStore(t, map[string]string{"requirepass": "secret", "enable-debug-command": "local"})
-	if h.last.Limits.Password != "secret" || h.last.Limits.Debug != session.DebugLocal {
+	if h.last.Users.RequirePass != "secret" || h.last.Limits.Debug != session.DebugLocal {
 		t.Errorf("limits %+v", h.last.Limits)
 	}
 	if got := s.Value("enable-debug-command"); got != "local" {
@@ -285,7 +285,7 @@ func TestScopes(t *testing.T) {
 			own = append(own, table[i].name)
 		}
 	}
-	want := []string{"bind", "port", "slots-port", "tcp-backlog", "enable-debug-command", "enable-protected-configs", "enable-module-command",
+	want := []string{"bind", "port", "slots-port", "aclfile", "tcp-backlog", "enable-debug-command", "enable-protected-configs", "enable-module-command",
 		"unixsocket", "unixsocketperm", "loglevel", "io-threads", "cluster-enabled", "daemonize", "dir", "dbfilename", "appendonly"}
 	if !slices.Equal(own, want) {
 		t.Errorf("%q, want %q", own, want)

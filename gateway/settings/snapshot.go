@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -14,15 +15,18 @@ type Snapshot struct {
 	Engine *engine.Config
 	Level  slog.Level // of loglevel
 	Saving *Saving
+	Users  acl.Stored // the Machine makes Limits.Users of it
 }
 
 func (s *Store) snapshot() *Snapshot {
-	return &Snapshot{Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving()}
+	return &Snapshot{Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving(), Users: storedUsers(s)}
 }
 
 func (s *Store) limits() *session.Limits {
 	return &session.Limits{
-		Password:      s.text("requirepass"),
+		Access: session.Access{
+			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"), MaxFailures: int(s.number("auth-max-failures")),
+		},
 		MaxClients:    int(s.machine.Clients(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),
 		MaxQuery:      s.number("client-query-buffer-limit"),

@@ -157,6 +157,10 @@ func (s *Store) Split(pairs [][]byte) (wide []string, own [][]byte, err reply.Er
 func (s *Store) Adopt(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.adopt(pairs)
+}
+
+func (s *Store) adopt(pairs []string) error {
 	var foreign []error
 	values := maps.Clone(s.values)
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -207,6 +211,9 @@ func (s *Store) changed(pairs [][]byte) ([]*parameter, map[*parameter]value, rep
 	}
 	if name, refused := s.conflict(values); refused != "" {
 		return nil, nil, failed(name, refused)
+	}
+	if p := s.params["requirepass"]; values[p] != s.values[p] {
+		changes, values[s.params[superseded]] = append(changes, s.params[superseded]), value{}
 	}
 	return changes, values, ""
 }

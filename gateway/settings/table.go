@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // parameter is one setting.
@@ -65,7 +66,13 @@ var table = []parameter{
 	{name: "slots-port", scope: node, kind: integer{min: 0, max: 65535}, start: "0", immutable: true},
 	{name: "protected-mode", kind: toggle{}, start: "yes"},
 	{name: "requirepass", kind: words{}},
-	{name: "alert-webhook", kind: words{}}, // gets a POST with JSON when something needs a person, see gateway/console
+	{name: superseded, kind: words{}, internal: true},
+	{name: catalog.UsersSetting, kind: words{}, internal: true},
+	{name: "aclfile", scope: node, kind: words{}, immutable: true},
+	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, start: "resetchannels"},
+	{name: "acllog-max-len", kind: anyLong, start: "128"},
+	{name: "auth-max-failures", kind: integer{max: 1000}, start: "30"}, // different wrong passwords a minute, by address and node; 0: any number
+	{name: "alert-webhook", kind: words{}},                             // gets a POST with JSON when something needs a person, see gateway/console
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, start: "10000"},
 	{name: "timeout", kind: anyInt, start: "0"},
 	{name: "tcp-keepalive", kind: anyInt, start: "300"},

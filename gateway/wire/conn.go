@@ -30,8 +30,11 @@ func Dial(addr string, timeout time.Duration) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
-	return &Conn{net: c, in: bufio.NewReader(c)}, nil
+	return Over(c), nil
 }
+
+// Over returns a client on a connection that is open.
+func Over(c net.Conn) *Conn { return &Conn{net: c, in: bufio.NewReader(c)} }
 
 // Close closes the connection.
 func (c *Conn) Close() error { return c.net.Close() }

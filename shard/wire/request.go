@@ -21,6 +21,8 @@ type Request struct {
 	Args  [][]byte
 	// Client is who sends the command, if that matters.
 	Client engine.Client
+	// User is the name of the user whose rules a call must obey, nil: it may do everything.
+	User []byte
 }
 
 // What is added to the version of the protocol if the client's id follows.
@@ -28,7 +30,8 @@ const (
 	clientTracks    = 16
 	clientNoLoop    = 32
 	clientUntouched = 64
-	clientFlags     = clientTracks | clientNoLoop | clientUntouched
+	clientUser      = 128 // its user follows the id
+	clientFlags     = clientTracks | clientNoLoop | clientUntouched | clientUser
 )
 
 // AppendRequest appends r.
@@ -44,8 +47,14 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Client.Untouched {
 		proto |= clientUntouched
 	}
+	if r.User != nil {
+		proto |= clientUser
+	}
 	if dst = append(dst, byte(r.DB), proto); proto != r.Proto {
 		dst = binary.AppendUvarint(dst, r.Client.ID)
+	}
+	if r.User != nil {
+		dst = appendBytes(dst, r.User)
 	}
 	dst = binary.AppendUvarint(dst, r.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(r.Slot))
@@ -84,6 +93,11 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	if r.Proto, r.Client = proto&^clientFlags, (engine.Client{}); proto != r.Proto {
 		r.Client = engine.Client{
 			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0, Untouched: proto&clientUntouched != 0,
+		}
+	}
+	if r.User = nil; proto&clientUser != 0 {
+		if r.User = in.bytes(); r.User == nil {
+			r.User = []byte{} // a name may be empty
 		}
 	}
 	r.Epoch = in.uint()

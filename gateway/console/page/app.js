@@ -58,8 +58,9 @@ const KEYS = [['g n', 'Now'], ['g c', 'Cluster'], ['g s', 'Speed'], ['g k', 'Key
   ['/', 'Find'], [':', 'Command line'], ['u', 'Unlock for 10 minutes, or lock'], ['d', 'Dark or light'], ['Esc', 'Close']]
 const Help = () => help.value && html`<div id="help" role="dialog" aria-label="Keys"><h3>Keys</h3>${KEYS.map(([k, what]) => html`<p><kbd>${k}</kbd>${what}</p>`)}</div>`
 
-const Login = () => html`<form id="login" onSubmit=${e => { e.preventDefault(); enter(e.target.elements.password.value) }}>
-  <h1>Troupe</h1><p>${login.value}</p><input type="password" name="password" aria-label="Password" autofocus autocomplete="current-password"/><button class="btn">Log in</button></form>`
+const Login = () => html`<form id="login" onSubmit=${e => { e.preventDefault(); enter(e.target.elements.user.value, e.target.elements.password.value) }}>
+  <h1>Troupe</h1><p>${login.value}</p><input name="user" aria-label="User" placeholder="User (default)" autocomplete="username" autocapitalize="none"/>
+  <input type="password" name="password" placeholder="Password" aria-label="Password" autofocus autocomplete="current-password"/><button class="btn">Log in</button></form>`
 
 function App() {
   if (login.value) return html`<${Login}/>`

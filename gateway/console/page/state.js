@@ -27,9 +27,10 @@ const SILENT = 2500 // ms without news: another node is asked
 
 async function fetched(path, options = {}) {
   const r = await fetch(base + path, { ...options, headers: { ...headers(), ...options.headers } })
-  if (r.status == 401) login.value ||= 'Log in with the password of this cluster.'
-  if (!r.ok) throw new Error(await r.text())
-  return r
+  if (r.ok) return r
+  const why = (await r.text()).trim()
+  if (r.status == 401) login.value ||= why
+  throw new Error(why)
 }
 
 export const getJSON = async path => (await fetched(path)).json()
@@ -42,8 +43,8 @@ export async function run(order) {
   } catch (e) { return { text: 'No answer: ' + e.message, failed: true } }
 }
 
-export async function enter(password) {
-  const r = await fetch(base + '/login', { method: 'POST', body: JSON.stringify({ password }) })
+export async function enter(user, password) {
+  const r = await fetch(base + '/login', { method: 'POST', body: JSON.stringify({ user, password }) })
   if (!r.ok) { login.value = (await r.text()).trim(); return }
   sessionStorage.token = (await r.json()).token
   login.value = ''

@@ -53,6 +53,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Raise
 	//	*CatalogEntry_Rest
 	//	*CatalogEntry_HandOver
+	//	*CatalogEntry_SettingsSwap
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -318,6 +319,15 @@ func (x *CatalogEntry) GetHandOver() *CatalogHandOver {
 	return nil
 }
 
+func (x *CatalogEntry) GetSettingsSwap() *CatalogSettingsSwap {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_SettingsSwap); ok {
+			return x.SettingsSwap
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -418,6 +428,10 @@ type CatalogEntry_HandOver struct {
 	HandOver *CatalogHandOver `protobuf:"bytes,24,opt,name=hand_over,json=handOver,proto3,oneof"`
 }
 
+type CatalogEntry_SettingsSwap struct {
+	SettingsSwap *CatalogSettingsSwap `protobuf:"bytes,60,opt,name=settings_swap,json=settingsSwap,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -465,6 +479,8 @@ func (*CatalogEntry_Raise) isCatalogEntry_Change() {}
 func (*CatalogEntry_Rest) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_HandOver) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 
 // CatalogBootstrap founds the cluster: its first member owns all shards.
 type CatalogBootstrap struct {
@@ -1348,6 +1364,60 @@ func (x *CatalogSettings) GetSettings() []*CatalogSetting {
 	return nil
 }
 
+// CatalogSettingsSwap sets settings only if the cluster has others as the proposer knew them.
+type CatalogSettingsSwap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their values are digests, as in CatalogJoin.
+	Claims        []*CatalogSetting `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
+	Settings      []*CatalogSetting `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogSettingsSwap) Reset() {
+	*x = CatalogSettingsSwap{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogSettingsSwap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogSettingsSwap) ProtoMessage() {}
+
+func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
+func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *CatalogSettingsSwap) GetSettings() []*CatalogSetting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 type CatalogSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1358,7 +1428,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1440,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1453,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -1409,7 +1479,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1491,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1504,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -1452,7 +1522,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1534,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1477,7 +1547,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 // CatalogFunctionSwap replaces the libraries of functions, if they are still of this version.
@@ -1494,7 +1564,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1576,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1589,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -1556,7 +1626,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1638,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1651,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -1617,7 +1687,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1699,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1712,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -1678,7 +1748,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1760,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1773,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -1744,7 +1814,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1826,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1839,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -1790,7 +1860,7 @@ type CatalogProcess struct {
 
 func (x *CatalogProcess) Reset() {
 	*x = CatalogProcess{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1872,7 @@ func (x *CatalogProcess) String() string {
 func (*CatalogProcess) ProtoMessage() {}
 
 func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1885,7 @@ func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogProcess.ProtoReflect.Descriptor instead.
 func (*CatalogProcess) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogProcess) GetId() []byte {
@@ -1847,7 +1917,7 @@ type CatalogCopyAdd struct {
 
 func (x *CatalogCopyAdd) Reset() {
 	*x = CatalogCopyAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1929,7 @@ func (x *CatalogCopyAdd) String() string {
 func (*CatalogCopyAdd) ProtoMessage() {}
 
 func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1942,7 @@ func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyAdd.ProtoReflect.Descriptor instead.
 func (*CatalogCopyAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogCopyAdd) GetOwner() *CatalogProcess {
@@ -1917,7 +1987,7 @@ type CatalogCopyDrop struct {
 
 func (x *CatalogCopyDrop) Reset() {
 	*x = CatalogCopyDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +1999,7 @@ func (x *CatalogCopyDrop) String() string {
 func (*CatalogCopyDrop) ProtoMessage() {}
 
 func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2012,7 @@ func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyDrop.ProtoReflect.Descriptor instead.
 func (*CatalogCopyDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogCopyDrop) GetOwner() *CatalogProcess {
@@ -1987,7 +2057,7 @@ type CatalogCovered struct {
 
 func (x *CatalogCovered) Reset() {
 	*x = CatalogCovered{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2069,7 @@ func (x *CatalogCovered) String() string {
 func (*CatalogCovered) ProtoMessage() {}
 
 func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2082,7 @@ func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCovered.ProtoReflect.Descriptor instead.
 func (*CatalogCovered) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogCovered) GetOwner() *CatalogProcess {
@@ -2053,7 +2123,7 @@ type CatalogTakeOver struct {
 
 func (x *CatalogTakeOver) Reset() {
 	*x = CatalogTakeOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2135,7 @@ func (x *CatalogTakeOver) String() string {
 func (*CatalogTakeOver) ProtoMessage() {}
 
 func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2148,7 @@ func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeOver.ProtoReflect.Descriptor instead.
 func (*CatalogTakeOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogTakeOver) GetDead() *CatalogProcess {
@@ -2134,7 +2204,7 @@ type CatalogRaise struct {
 
 func (x *CatalogRaise) Reset() {
 	*x = CatalogRaise{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2216,7 @@ func (x *CatalogRaise) String() string {
 func (*CatalogRaise) ProtoMessage() {}
 
 func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2229,7 @@ func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaise.ProtoReflect.Descriptor instead.
 func (*CatalogRaise) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogRaise) GetLevel() uint32 {
@@ -2190,7 +2260,7 @@ type CatalogRest struct {
 
 func (x *CatalogRest) Reset() {
 	*x = CatalogRest{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2272,7 @@ func (x *CatalogRest) String() string {
 func (*CatalogRest) ProtoMessage() {}
 
 func (x *CatalogRest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2285,7 @@ func (x *CatalogRest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRest.ProtoReflect.Descriptor instead.
 func (*CatalogRest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogRest) GetProcess() *CatalogProcess {
@@ -2257,7 +2327,7 @@ type CatalogHandOver struct {
 
 func (x *CatalogHandOver) Reset() {
 	*x = CatalogHandOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2339,7 @@ func (x *CatalogHandOver) String() string {
 func (*CatalogHandOver) ProtoMessage() {}
 
 func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2352,7 @@ func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogHandOver.ProtoReflect.Descriptor instead.
 func (*CatalogHandOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogHandOver) GetOwner() *CatalogProcess {
@@ -2330,7 +2400,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2412,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2425,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2383,7 +2453,7 @@ type CatalogOwner struct {
 
 func (x *CatalogOwner) Reset() {
 	*x = CatalogOwner{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2465,7 @@ func (x *CatalogOwner) String() string {
 func (*CatalogOwner) ProtoMessage() {}
 
 func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2478,7 @@ func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogOwner.ProtoReflect.Descriptor instead.
 func (*CatalogOwner) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogOwner) GetShard() uint32 {
@@ -2471,7 +2541,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2553,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2566,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -2684,7 +2754,7 @@ type CatalogCopy struct {
 
 func (x *CatalogCopy) Reset() {
 	*x = CatalogCopy{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2766,7 @@ func (x *CatalogCopy) String() string {
 func (*CatalogCopy) ProtoMessage() {}
 
 func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2779,7 @@ func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopy.ProtoReflect.Descriptor instead.
 func (*CatalogCopy) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogCopy) GetMember() uint32 {
@@ -2749,7 +2819,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2831,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2844,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogShard) GetOwner() uint32 {
@@ -2896,7 +2966,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +2978,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2921,7 +2991,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3078,7 +3148,7 @@ type CatalogTakeover struct {
 
 func (x *CatalogTakeover) Reset() {
 	*x = CatalogTakeover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3160,7 @@ func (x *CatalogTakeover) String() string {
 func (*CatalogTakeover) ProtoMessage() {}
 
 func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3173,7 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
 func (*CatalogTakeover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogTakeover) GetFrom() uint32 {
@@ -3156,7 +3226,7 @@ type CatalogFormer struct {
 
 func (x *CatalogFormer) Reset() {
 	*x = CatalogFormer{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3238,7 @@ func (x *CatalogFormer) String() string {
 func (*CatalogFormer) ProtoMessage() {}
 
 func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3251,7 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
 func (*CatalogFormer) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogFormer) GetProcess() uint32 {
@@ -3216,8 +3286,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe1\n" +
-	"\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa8\v\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -3248,7 +3317,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\ttake_over\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogTakeOverH\x00R\btakeOver\x12/\n" +
 	"\x05raise\x18\x16 \x01(\v2\x17.troupe.v1.CatalogRaiseH\x00R\x05raise\x12,\n" +
 	"\x04rest\x18\x17 \x01(\v2\x16.troupe.v1.CatalogRestH\x00R\x04rest\x129\n" +
-	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOverB\b\n" +
+	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOver\x12E\n" +
+	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwapB\b\n" +
 	"\x06change\"\xdc\x01\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
@@ -3308,7 +3378,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\"H\n" +
 	"\x0fCatalogSettings\x125\n" +
-	"\bsettings\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\":\n" +
+	"\bsettings\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"\x7f\n" +
+	"\x13CatalogSettingsSwap\x121\n" +
+	"\x06claims\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x125\n" +
+	"\bsettings\x18\x02 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\":\n" +
 	"\x0eCatalogSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
@@ -3476,7 +3549,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),        // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),    // 1: troupe.v1.CatalogBootstrap
@@ -3493,30 +3566,31 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogMoveCommit)(nil),   // 12: troupe.v1.CatalogMoveCommit
 	(*CatalogMoveAbort)(nil),    // 13: troupe.v1.CatalogMoveAbort
 	(*CatalogSettings)(nil),     // 14: troupe.v1.CatalogSettings
-	(*CatalogSetting)(nil),      // 15: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),   // 16: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),  // 17: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil), // 18: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),    // 19: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),      // 20: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),     // 21: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),      // 22: troupe.v1.CatalogBalance
-	(*CatalogProcess)(nil),      // 23: troupe.v1.CatalogProcess
-	(*CatalogCopyAdd)(nil),      // 24: troupe.v1.CatalogCopyAdd
-	(*CatalogCopyDrop)(nil),     // 25: troupe.v1.CatalogCopyDrop
-	(*CatalogCovered)(nil),      // 26: troupe.v1.CatalogCovered
-	(*CatalogTakeOver)(nil),     // 27: troupe.v1.CatalogTakeOver
-	(*CatalogRaise)(nil),        // 28: troupe.v1.CatalogRaise
-	(*CatalogRest)(nil),         // 29: troupe.v1.CatalogRest
-	(*CatalogHandOver)(nil),     // 30: troupe.v1.CatalogHandOver
-	(*CatalogKeys)(nil),         // 31: troupe.v1.CatalogKeys
-	(*CatalogOwner)(nil),        // 32: troupe.v1.CatalogOwner
-	(*CatalogMember)(nil),       // 33: troupe.v1.CatalogMember
-	(*CatalogCopy)(nil),         // 34: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),        // 35: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),     // 36: troupe.v1.CatalogSnapshot
-	(*CatalogTakeover)(nil),     // 37: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),       // 38: troupe.v1.CatalogFormer
+	(*CatalogSettingsSwap)(nil), // 15: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),      // 16: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),   // 17: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),  // 18: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil), // 19: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),    // 20: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),      // 21: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),     // 22: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),      // 23: troupe.v1.CatalogBalance
+	(*CatalogProcess)(nil),      // 24: troupe.v1.CatalogProcess
+	(*CatalogCopyAdd)(nil),      // 25: troupe.v1.CatalogCopyAdd
+	(*CatalogCopyDrop)(nil),     // 26: troupe.v1.CatalogCopyDrop
+	(*CatalogCovered)(nil),      // 27: troupe.v1.CatalogCovered
+	(*CatalogTakeOver)(nil),     // 28: troupe.v1.CatalogTakeOver
+	(*CatalogRaise)(nil),        // 29: troupe.v1.CatalogRaise
+	(*CatalogRest)(nil),         // 30: troupe.v1.CatalogRest
+	(*CatalogHandOver)(nil),     // 31: troupe.v1.CatalogHandOver
+	(*CatalogKeys)(nil),         // 32: troupe.v1.CatalogKeys
+	(*CatalogOwner)(nil),        // 33: troupe.v1.CatalogOwner
+	(*CatalogMember)(nil),       // 34: troupe.v1.CatalogMember
+	(*CatalogCopy)(nil),         // 35: troupe.v1.CatalogCopy
+	(*CatalogShard)(nil),        // 36: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),     // 37: troupe.v1.CatalogSnapshot
+	(*CatalogTakeover)(nil),     // 38: troupe.v1.CatalogTakeover
+	(*CatalogFormer)(nil),       // 39: troupe.v1.CatalogFormer
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -3532,57 +3606,60 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	12, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
 	13, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
 	14, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	16, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	17, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	18, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	22, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	24, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
-	25, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
-	26, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
-	27, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
-	28, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
-	29, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
-	30, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
-	33, // 24: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	15, // 25: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	33, // 26: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	31, // 27: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	15, // 28: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	4,  // 29: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
-	31, // 30: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	31, // 31: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
-	32, // 32: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
-	15, // 33: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 34: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	20, // 35: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	21, // 36: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	23, // 37: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
-	23, // 38: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
-	4,  // 39: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
-	23, // 40: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
-	23, // 41: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
-	23, // 42: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
-	4,  // 43: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
-	23, // 44: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
-	23, // 45: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
-	31, // 46: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
-	23, // 47: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
-	23, // 48: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
-	23, // 49: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
-	23, // 50: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
-	4,  // 51: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
-	34, // 52: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	33, // 53: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	35, // 54: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	15, // 55: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	19, // 56: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	38, // 57: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	37, // 58: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	17, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	18, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	19, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	23, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	25, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
+	26, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
+	27, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
+	28, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
+	29, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
+	30, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
+	31, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
+	15, // 24: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	34, // 25: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	16, // 26: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	34, // 27: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	32, // 28: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	16, // 29: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
+	4,  // 30: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
+	32, // 31: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	32, // 32: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
+	33, // 33: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
+	16, // 34: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	16, // 35: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	16, // 36: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 37: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	21, // 38: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	22, // 39: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	24, // 40: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
+	24, // 41: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
+	4,  // 42: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
+	24, // 43: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
+	24, // 44: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
+	24, // 45: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
+	4,  // 46: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
+	24, // 47: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
+	24, // 48: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
+	32, // 49: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
+	24, // 50: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
+	24, // 51: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
+	24, // 52: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
+	24, // 53: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
+	4,  // 54: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
+	35, // 55: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
+	34, // 56: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	36, // 57: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	16, // 58: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 59: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	39, // 60: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
+	38, // 61: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -3615,6 +3692,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Raise)(nil),
 		(*CatalogEntry_Rest)(nil),
 		(*CatalogEntry_HandOver)(nil),
+		(*CatalogEntry_SettingsSwap)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3622,7 +3700,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,6 @@
 //go:build unix
 
-package peer
+package netloop
 
 import (
 	"fmt"
@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// pair returns two connected sockets.
-func pair() (a, b net.Conn, err error) {
+// Pair returns two connected sockets.
+func Pair() (a, b net.Conn, err error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("socket pair: %w", err)

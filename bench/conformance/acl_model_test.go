@@ -1,0 +1,143 @@
+package conformance
+
+import (
+	"flag"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+var modelUsers = flag.Int("acl-users", 100, "how many random users TestACLModel tries")
+
+// aclModel makes random rules and commands.
+type aclModel struct {
+	*rand.Rand
+	commands   []string // full names of those that both servers have
+	arity      map[string]int
+	categories []string
+}
+
+func (m *aclModel) pick(list ...string) string { return list[m.IntN(len(list))] }
+
+func (m *aclModel) rule() string {
+	glob, sign := m.pick("a*", "b", "?", "[ab]*", "*1", "[0-9]", `\a`), m.pick("+", "+", "-")
+	switch m.IntN(8) {
+	case 0, 1:
+		return m.pick("~", "~", "%R~", "%W~", "%rw~") + glob
+	case 2:
+		return "&" + glob
+	case 3, 4:
+		return sign + "@" + m.pick(m.categories...)
+	case 5:
+		return sign + m.pick(m.commands...) + m.pick("", "", "", "|a")
+	case 6:
+		return m.pick("+@all", "+@slow", "+@fast")
+	}
+	return m.pick("nocommands", "allkeys", "%R~*", "resetkeys", "allchannels", "resetchannels", "clearselectors", "reset", "on", ">p", "<p", "nopass")
+}
+
+func (m *aclModel) rules() []string {
+	rules := []string{m.rule(), m.rule(), m.rule()}
+	if m.IntN(3) == 0 {
+		rules[0], rules[2] = "("+rules[0], rules[2]+")"
+	}
+	return rules
+}
+
+// command returns a command with as many words as it takes. A keyword that keys follow is there once at most: with more,
+// Troupe denies what Redis overlooks.
+func (m *aclModel) command() []string {
+	name := m.pick(m.commands...)
+	if m.IntN(4) == 0 {
+		name = m.pick("set", "sort", "bitfield", "migrate", "xread", "xreadgroup", "georadius", "zunionstore", "lmpop", "eval", "publish", "psubscribe", "ssubscribe")
+	}
+	words, n := strings.Split(name, "|"), m.arity[name]
+	if n < 0 {
+		n = -n + m.IntN(4)
+	}
+	for len(words) < n {
+		words = append(words, m.pick("a", "a", "a1", "b", "b1", "cc", "1", "2", "get"))
+	}
+	keyword := map[string]string{"sort": "store", "georadius": "store", "xread": "streams", "xreadgroup": "streams", "migrate": "keys"}[name]
+	if at := n - 2 - m.IntN(2); keyword != "" && at > 0 {
+		words[at] = keyword
+	}
+	return words
+}
+
+// arities returns the commands of a reply to COMMAND.
+func arities(rows []wire.Value, into map[string]int) map[string]int {
+	for _, row := range rows {
+		into[string(row.Elems[0].Text)], _ = strconv.Atoi(string(row.Elems[1].Text))
+		arities(row.Elems[9].Elems, into)
+	}
+	return into
+}
+
+func asker(t *testing.T, s *target.Server) func(words ...string) wire.Value {
+	c, err := wire.Dial(s.Addr, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return func(words ...string) wire.Value {
+		v, err := c.Do(time.Minute, words...)
+		if err != nil {
+			t.Fatalf("%q: %v", words, err)
+		}
+		return v
+	}
+}
+
+// TestACLModel gives the same random rules to Troupe and to a live redis-server, and compares what ACL DRYRUN says of
+// random commands.
+func TestACLModel(t *testing.T) {
+	t.Parallel()
+	theirs, ours := asker(t, target.StartRedis(t)), asker(t, target.Start(t, target.Options{}))
+	m := &aclModel{arity: arities(theirs("COMMAND").Elems, map[string]int{})}
+	for name := range arities(ours("COMMAND").Elems, map[string]int{}) {
+		if m.arity[name] != 0 {
+			m.commands = append(m.commands, name)
+		}
+	}
+	slices.Sort(m.commands)
+	for _, c := range theirs("ACL", "CAT").Elems {
+		m.categories = append(m.categories, string(c.Text))
+	}
+	outcomes := map[string]int{} // by their last word
+	for seed := range uint64(*modelUsers) {
+		m.Rand = rand.New(rand.NewPCG(seed, 0))
+		same := func(subcommand string, words ...string) string {
+			words = append([]string{"ACL", subcommand, "u"}, words...)
+			got, want := ours(words...), theirs(words...)
+			if got.Format() != want.Format() {
+				t.Fatalf("seed %d: %q\ngot  %s\nwant %s\n%s", seed, words, got.Format(), want.Format(), theirs("ACL", "LIST").Format())
+			}
+			return string(got.Text)
+		}
+		same("DELUSER")
+		for range 4 {
+			same("SETUSER", m.rules()...)
+			for range 30 {
+				words := m.command()
+				if keys := theirs(append([]string{"COMMAND", "GETKEYS"}, words...)...); strings.HasPrefix(string(keys.Text), "ERR Invalid arguments") {
+					continue // Redis checks no key where it cannot find all; Troupe checks those that it finds
+				}
+				said := same("DRYRUN", words...)
+				outcomes[said[strings.LastIndex(said, " ")+1:]]++
+			}
+		}
+	}
+	t.Log(outcomes)
+	for _, outcome := range []string{"OK", "command", "key", "channel"} {
+		if outcomes[outcome] == 0 {
+			t.Errorf("no command ended with %q", outcome)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package catalog
+
+import troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+
+// levelOfSwaps is the first one that has NewSettingsSwap.
+const levelOfSwaps = 4
+
+// UsersSetting is the setting that has the cluster's users. It has a limit of its own, MaxUsersBytes.
+const UsersSetting = "acl-users"
+
+// NewSettingsSwap sets the settings after if the cluster has the settings before, both pairs of name and value. Else it is
+// refused with StaleEpoch. A setting that the cluster does not have counts as "".
+func NewSettingsSwap(before, after []string) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_SettingsSwap{SettingsSwap: &troupev1.CatalogSettingsSwap{
+		Claims: claimsOf("", before), Settings: encodeSettings(after),
+	}}}
+}
+
+// claimsOf returns settings with digests in the place of their values.
+func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
+	claims := encodeSettings(pairs)
+	for _, c := range claims {
+		c.Value = digest(node, c.GetName(), c.GetValue())
+	}
+	return claims
+}
+
+func swapSettings(s *State, e *troupev1.CatalogSettingsSwap) Result {
+	if s.level < levelOfSwaps {
+		return refuse(OldVersion)
+	}
+	if s.differs("", e.GetClaims()) == Accepted {
+		return s.set(e.GetSettings())
+	}
+	for _, v := range e.GetSettings() {
+		if has, _ := s.Setting(string(v.GetName())); has != string(v.GetValue()) {
+			return refuse(StaleEpoch)
+		}
+	}
+	return same() // the entry was proposed twice
+}

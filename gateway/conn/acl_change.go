@@ -1,0 +1,210 @@
+package conn
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+const errNoACLFile reply.Error = "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER " +
+	"command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration."
+
+func textsOf(args [][]byte) []string {
+	texts := make([]string, len(args))
+	for i := range args {
+		texts[i] = string(args[i])
+	}
+	return texts
+}
+
+func aclSetuser(s *session.Session, r *session.LocalCall) {
+	words := textsOf(r.Args[2:])
+	changeUsers(s, r, func(d *acl.Draft) error { return d.Set(words[0], words[1:]) }, (*reply.Writer).OK)
+}
+
+func aclDeluser(s *session.Session, r *session.LocalCall) {
+	names, deleted := textsOf(r.Args[2:]), 0
+	changeUsers(s, r, func(d *acl.Draft) (err error) {
+		deleted, err = d.Delete(names)
+		return err
+	}, func(w *reply.Writer) { w.Int(int64(deleted)) })
+}
+
+func aclLoad(s *session.Session, r *session.LocalCall) {
+	name := s.Server.Config.Value("aclfile")
+	changeUsers(s, r, func(d *acl.Draft) error {
+		if name == "" {
+			return errNoACLFile
+		}
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return fmt.Errorf("%s '%s': %w", "Error loading ACLs, opening file", name, errors.Unwrap(err))
+		}
+		if err := d.Load(name, string(text)); err != nil {
+			return fmt.Errorf("%w WARNING: ACL errors detected, no change to the previously active ACL rules was performed", err)
+		}
+		return nil
+	}, (*reply.Writer).OK)
+}
+
+// changeUsers changes the users, and answers when all nodes obey them. A node that stays silent has no lease by then, and
+// gets none before it has the change.
+func changeUsers(s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, answer func(*reply.Writer)) {
+	if why := s.Server.Loading(); why != "" { // the catalog is not there yet
+		r.Out.Error(why)
+		return
+	}
+	end := func(r *session.LocalCall, err error) {
+		if s.Refresh(); err != nil {
+			r.Out.Error(plain(err))
+		} else {
+			answer(r.Out)
+		}
+	}
+	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, edit) }
+	if _, shared := s.Server.Cluster.(session.SettingsSwapper); !shared {
+		end(r, change(context.Background()))
+		return
+	}
+	inCatalog(s, r, catalogWait, change, func(r *session.LocalCall, err error) {
+		if err != nil {
+			end(r, err)
+			return
+		}
+		epoch := int64(usersOf(s.Server).Epoch)
+		r.AskUntil(s, nil, func(a session.Answers) bool {
+			behind := len(a)
+			a.Each(func(_ directory.Number, v reply.Value) {
+				if v.Int >= epoch {
+					behind--
+				}
+			})
+			return behind == 0
+		}, func(r *session.LocalCall, _ session.Answers) { end(r, nil) })
+	})
+}
+
+// aclEpochHere tells which users the node obeys. It gets them from the catalog.
+func aclEpochHere(srv *session.Server, _ [][]byte, w *reply.Writer) { w.Int(int64(usersOf(srv).Epoch)) }
+
+// ChangeUsers changes the users of the cluster, or of a node that is in none, and returns when this node obeys them. If
+// another change comes first, edit is called again, with that.
+func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
+	keeper, ok := srv.Cluster.(session.SettingsSwapper)
+	if !ok {
+		keeper = srv.Config
+	}
+	for {
+		before, d := DraftUsers(srv)
+		if err := edit(d); err != nil {
+			return err
+		}
+		after := d.Store(rand.Text())
+		if len(after.Text) > catalog.MaxUsersBytes {
+			return fmt.Errorf("the rules of all users may take %d KiB together: delete users, or give them fewer rules", catalog.MaxUsersBytes>>10)
+		}
+		swapped, err := keeper.SwapSettings(ctx, settings.OfUsers(before.Stored), settings.OfUsers(after))
+		if err != nil {
+			return err
+		}
+		for now := usersOf(srv); now == before || swapped && now.Epoch == before.Epoch; now = usersOf(srv) {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(time.Millisecond):
+			}
+		}
+		if swapped {
+			return nil
+		}
+	}
+}
+
+// DraftUsers returns the users that a node obeys, and a draft of the next ones.
+func DraftUsers(srv *session.Server) (*acl.Users, *acl.Draft) {
+	l := srv.Limits.Load()
+	return l.Users, l.Users.Draft(acl.Grammar{Table: srv.Table, AllChannels: l.AllChannels})
+}
+
+// aclSave writes the aclfile of every node that has one, as any of them may found the next cluster.
+func aclSave(s *session.Session, r *session.LocalCall) {
+	if s.Server.Config.Value("aclfile") == "" {
+		r.Out.Error(errNoACLFile)
+		return
+	}
+	if err := saveUsers(s.Server); err != "" {
+		r.Out.Error(err)
+		return
+	}
+	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+		if silent := s.Server.Silent(a); silent != "" {
+			r.Out.Error(errSilent(silent, "its aclfile is not written"))
+			return
+		}
+		for i := range a {
+			if a[i].Reply[0] == '-' {
+				r.Out.Raw(a[i].Reply)
+				return
+			}
+		}
+		r.Out.OK()
+	})
+}
+
+func aclSaveHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	if err := saveUsers(srv); err != "" {
+		w.Error(err)
+		return
+	}
+	w.OK()
+}
+
+// saveUsers writes this node's aclfile, if it has one.
+func saveUsers(srv *session.Server) reply.Error {
+	name := srv.Config.Value("aclfile")
+	if name == "" {
+		return ""
+	}
+	users, again := DraftUsers(srv)
+	err := again.Load(name, users.File()) // a pattern in a selector cannot end with ")" there
+	if err != nil {
+		err = fmt.Errorf("the file could not be read again: %w", err)
+	} else if err = replaceFile(name, users.File()); err == nil {
+		return ""
+	}
+	node := cmp.Or(srv.Env.Where.Load().Me(), &directory.Member{}).Name
+	return plain(fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
+}
+
+// replaceFile writes a file that only its owner may read. After a crash the file is the old or the new one.
+func replaceFile(name, text string) error {
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".tmp-*")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // it is gone if all went well
+	_, err = f.WriteString(text)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), name); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	return cmp.Or(dir.Sync(), dir.Close())
+}

@@ -1,0 +1,101 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+const loginLasts = 24 * time.Hour
+
+// login gives a token for a user's name and password, which every node of the cluster takes.
+func (c *Console) login(w http.ResponseWriter, r *http.Request) {
+	var asked struct{ User, Password string }
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&asked); err != nil {
+		http.Error(w, "this is no login", http.StatusBadRequest)
+		return
+	}
+	srv, name := c.cfg.Server, cmp.Or(asked.User, acl.DefaultName)
+	switch user, err := session.Authenticate(srv, r.RemoteAddr, name, asked.Password); err {
+	case "":
+		answer(w, map[string]string{"token": newToken(c.guard.users(), user, time.Now().Add(loginLasts).Unix())})
+	case session.ErrBarred:
+		http.Error(w, "Too many wrong passwords: try again in a minute.", http.StatusTooManyRequests)
+	case session.ErrWrongPass:
+		srv.Guard.Log.Add(access.Entry{
+			Refusal: access.Refusal{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
+			Count:   1, At: time.Now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
+		}, srv.Limits.Load().LogEntries)
+		http.Error(w, "The user or the password is wrong.", http.StatusForbidden)
+	default:
+		http.Error(w, string(err), http.StatusServiceUnavailable)
+	}
+}
+
+// A token has its end in Unix seconds, the user's name, and a signature. So no node has to remember it. It ends early when
+// the user is disabled or deleted, or its passwords change.
+func newToken(users *acl.Users, u *acl.User, until int64) string {
+	mac := hmac.New(sha256.New, users.SigningKey(u))
+	fmt.Fprint(mac, until)
+	return fmt.Sprintf("%d.%x.%s", until, u.Name, hex.EncodeToString(mac.Sum(nil)))
+}
+
+// loggedIn returns the user that a request is of now, nil: it must log in.
+func (g *guard) loggedIn(r *http.Request) *acl.User {
+	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+	until, name := int64(0), ""
+	if _, err := fmt.Sscanf(token, "%d.%x.", &until, &name); err == nil && time.Now().Unix() < until {
+		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(newToken(users, u, until))) {
+			return u
+		}
+	}
+	if users.Open() && isHere(r) {
+		return users.Default
+	}
+	return nil
+}
+
+type userKey struct{}
+
+// userOf returns the user of a request that the guard has let through.
+func userOf(r *http.Request) *acl.User { return r.Context().Value(userKey{}).(*acl.User) }
+
+// admit lets a request through if its user is one that may. Others get the status and the text.
+func (g *guard) admit(next http.HandlerFunc, may func(*acl.User) bool, status int, text string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch u := g.loggedIn(r); {
+		case u == nil:
+			http.Error(w, "Log in as a user of this cluster.", http.StatusUnauthorized)
+		case !may(u):
+			http.Error(w, fmt.Sprintf("The user %q %s", u.Name, text), status)
+		default:
+			next(w, r.WithContext(context.WithValue(r.Context(), userKey{}, u)))
+		}
+	})
+}
+
+// mayWatch tells whether a user may use the page at all: its figures are those of INFO.
+func (g *guard) mayWatch(u *acl.User) bool { return u.MayRun(g.srv.Table.Named([]byte("info")), nil) }
+
+// watchers lets all users of the page through. next must hide the keys that the user may not read.
+func (g *guard) watchers(next http.HandlerFunc) http.Handler {
+	return g.admit(next, g.mayWatch, http.StatusUnauthorized, "may not run INFO, which this page needs. Log in as another one.")
+}
+
+// only lets through the users from whom nothing has to be hidden.
+func (g *guard) only(next http.HandlerFunc) http.Handler {
+	return g.admit(next, func(u *acl.User) bool {
+		return u.MayReadAll() && u.MayRun(g.srv.Table.Named([]byte("troupe|figures")), nil)
+	}, http.StatusForbidden, "may not see this: that takes all keys and TROUPE FIGURES.")
+}

@@ -1,0 +1,188 @@
+package session
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Access is the settings of access control.
+type Access struct {
+	Users       *acl.Users
+	AllChannels bool  // acl-pubsub-default
+	LogEntries  int64 // acllog-max-len
+	MaxFailures int   // auth-max-failures
+}
+
+// Guard is a node's own part of access control.
+type Guard struct {
+	Log      access.Log
+	attempts access.Attempts
+	// Describe returns a client's line of CLIENT LIST.
+	Describe func(s *Session) string
+	// MayListen tells whether a client's user may have all of its subscriptions.
+	MayListen func(s *Session) bool
+}
+
+// The errors of a login.
+const (
+	ErrWrongPass reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
+	ErrBarred    reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again in a minute"
+)
+
+// Authenticate returns the user with this name and password, for a client at remote, "ip:port". The error is ErrWrongPass,
+// ErrBarred or LOADING. It may be called from any goroutine.
+func Authenticate(srv *Server, remote, name, password string) (*acl.User, reply.Error) {
+	l, now := srv.Limits.Load(), time.Now()
+	if srv.Guard.attempts.Barred(remote, l.MaxFailures, now) {
+		return nil, ErrBarred
+	}
+	u, loading := l.Users.Authenticate(name, password), srv.Loading()
+	if u == nil {
+		srv.Guard.attempts.Failed(remote, name, password, l.MaxFailures, now)
+	}
+	// The cluster may have users and passwords that the node does not know yet.
+	if loading != "" && (u == nil && name != acl.DefaultName || u == l.Users.Default && u.NoPass()) {
+		return nil, loading
+	}
+	if u == nil {
+		return nil, ErrWrongPass
+	}
+	return u, ""
+}
+
+// Login makes a client the user with this name and password, for AUTH and HELLO.
+func Login(s *Session, r *LocalCall, name, password string) reply.Error {
+	u, err := Authenticate(s.Server, s.Conn.Remote, name, password)
+	if err != "" {
+		logDenial(s, acl.Denial{Reason: acl.DeniedAuth, Object: string(r.Args[0])}, contextOf(r.Tx != nil), name)
+		return err
+	}
+	s.User, s.Authed = u, true
+	s.Refresh()
+	return ""
+}
+
+// OpenAs opens connections that are logged in as a user from the start. They are for what the node itself sends on behalf
+// of somebody at remote, "ip:port".
+func OpenAs(p *Port, user *acl.User, remote string) netloop.Opener {
+	return func(c *netloop.Conn, w any) netloop.Session {
+		c.Remote = remote
+		return p.open(c, w, true, user)
+	}
+}
+
+// UsersChanged makes clients obey new users even if they send nothing. It may be called from any goroutine.
+func UsersChanged(srv *Server) {
+	if srv.Loading() != "" { // Loaded does it
+		return
+	}
+	for _, s := range srv.Clients() {
+		s.posts.whileOpen(s.Refresh)
+	}
+}
+
+// followUser gives a session its user's present rules. It closes the connection if the user was deleted or may not have its
+// subscriptions any more. A command that is under way is answered first: it may be the one that deleted the user.
+func followUser(s *Session, users *acl.Users) {
+	s.User = users.Now(s.User)
+	switch deleted := s.User == acl.Nobody; {
+	case s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s), deleted && (s.blocked != nil || s.Conn.EndOnHangup):
+		s.Conn.CloseAfterReply() // it gets no more messages
+		s.Kill()
+	case deleted:
+		closeDeleted(s)
+	}
+}
+
+func closeDeleted(s *Session) {
+	if !s.Conn.Paused() && s.Replies.len() == 0 {
+		s.Conn.CloseAfterReply()
+	}
+}
+
+// confirmLogin judges a client again that came before the node knew its cluster's users. It keeps its login only if these
+// would have allowed that, and what it listens to only if it may listen to everything.
+func confirmLogin(s *Session, users *acl.Users) {
+	if s.User == acl.Node {
+		return
+	}
+	now := users.Find(s.User.Name)
+	stale := s.Authed && (now == nil || now.Login() != s.User.Login())
+	if s.User = now; stale || !s.Authed {
+		s.User, s.Authed = users.Default, users.Open()
+	}
+	if stale || (s.Monitors || s.Subs > 0 || s.Tracking != nil) && (!s.Authed || s.User.Restricted) {
+		s.public.killed.Store(true)
+		s.Conn.Post(s.Conn.Close)
+	}
+}
+
+// denied checks a command of a restricted user. It returns the client's error, "" if the command is allowed.
+func denied(s *Session, info *command.Info, args [][]byte) reply.Error {
+	d := s.User.Check(info, args, &s.w.keys)
+	if d.Reason == acl.Allowed {
+		return ""
+	}
+	s.last = info
+	logDenial(s, d, contextOf(s.tx.queue != nil), s.User.Name)
+	if d.Reason == acl.DeniedCommand {
+		return reply.Error("NOPERM this user has no permissions to run the '" + d.Object + "' command")
+	}
+	return reply.Error("NOPERM this user has no permissions to access one of the " + d.Reason.String() + "s used as arguments")
+}
+
+// ~denied <reason> takes the place of a queued command that its user may not run any more.
+var deniedRow = command.Row{
+	Name: "~denied", Number: 574, Group: command.GroupTransactions, Arity: 2,
+	Flags: command.Internal | command.Admin, Route: command.RouteLocal,
+}
+
+func answerDenied(_ *Session, r *LocalCall) {
+	r.Out.Error("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
+		"This command is no longer allowed for the following reason: no permission to " + reply.Error(r.Args[1]))
+}
+
+var deniedInExec = [...]string{
+	acl.DeniedCommand: "execute the command or subcommand",
+	acl.DeniedKey:     "touch the specified keys",
+	acl.DeniedChannel: "access one of the channels used as arguments",
+}
+
+// checkQueue checks the commands of a transaction again, as the user's rules may have changed since they were queued.
+func checkQueue(s *Session, queue []saga.Queued) {
+	for i, q := range queue {
+		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
+			logDenial(s, d, contextOf(true), s.User.Name)
+			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedRow.Name), Args: [][]byte{[]byte(deniedRow.Name), []byte(deniedInExec[d.Reason])}}
+		}
+	}
+}
+
+func contextOf(inTransaction bool) string {
+	if inTransaction {
+		return "multi"
+	}
+	return "toplevel"
+}
+
+// deniedInScript implements saga.Env.Denied.
+func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
+	logDenial(client.(*Session), d, "lua", user.Name)
+}
+
+func logDenial(s *Session, d acl.Denial, context, user string) {
+	if !s.posts.closed.Load() { // else this may not be its loop
+		s.Publish(0)
+	}
+	g := &s.Server.Guard
+	g.Log.Add(access.Entry{
+		Refusal: access.Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
+		Count:   1, At: time.Now().UnixMilli(), Client: g.Describe(s),
+	}, s.Server.Limits.Load().LogEntries)
+}

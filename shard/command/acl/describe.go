@@ -1,0 +1,111 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// Commands returns rules that give the selector's commands, separated by spaces.
+func (s *Selector) Commands() string { return s.described }
+
+// Keys returns the rules for the selector's keys, separated by spaces.
+func (s *Selector) Keys() string { return s.keyRules("~") }
+
+// keyRules is Keys. star is what it writes before a pattern "*" that may be read and written.
+func (s *Selector) keyRules(star string) string {
+	if s.allKeys {
+		return "~*"
+	}
+	rules := make([]string, len(s.keys))
+	for i, p := range s.keys {
+		prefix := [...]string{read: "%R~", write: "%W~", read | write: "~"}[p.may]
+		if p == (keyPattern{"*", read | write}) {
+			prefix = star
+		}
+		rules[i] = prefix + p.glob
+	}
+	return strings.Join(rules, " ")
+}
+
+// Channels returns the rules for the selector's channels, separated by spaces.
+func (s *Selector) Channels() string {
+	switch {
+	case s.allChannels:
+		return "&*"
+	case len(s.channels) == 0:
+		return ""
+	}
+	return "&" + strings.Join(s.channels, " &")
+}
+
+// rules returns rules that make an empty selector equal to this one.
+func (s *Selector) rules() string {
+	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.described} // no pattern could follow "~*"
+	if s.allChannels {
+		parts[1] = ""
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), " ")
+}
+
+func sign(allowed bool) string {
+	if allowed {
+		return "+"
+	}
+	return "-"
+}
+
+// describe finds few rules that give the selector's commands. Tools compare this text, so it is the one of Redis 7.0: all or
+// no commands, then the categories that come closest, then single commands.
+func (s *Selector) describe(table *command.Table) {
+	base := s.commands.hasLater()
+	rules := []string{sign(base) + "@all"}
+	var given commandSet // by the rules so far
+	if base {
+		given = allCommands
+	}
+	categories := make([][]*command.Info, len(command.CategoryNames()))
+	for i := range categories {
+		categories[i] = InCategory(table, 1<<i)
+	}
+	rest := s.commands
+	for best := closest(categories, &rest, base); best >= 0; best = closest(categories, &rest, base) {
+		rules = append(rules, sign(!base)+"@"+command.CategoryNames()[best])
+		for _, info := range categories[best] {
+			given.set(info, !base)
+			rest.set(info, base)
+		}
+	}
+	for _, info := range table.All() {
+		allowed := s.commands.has(info)
+		if allowed != given.has(info) {
+			rules = append(rules, sign(allowed)+info.FullName)
+			given.set(info, allowed)
+		}
+		if !allowed {
+			for _, arg := range s.firstArgs[info.ID] {
+				rules = append(rules, "+"+info.FullName+"|"+arg)
+			}
+		}
+	}
+	s.described = strings.Join(rules, " ")
+}
+
+// closest looks at the categories in which most commands differ from base. It returns the one with the fewest that do
+// not, and of these the largest; -1 if there is none.
+func closest(categories [][]*command.Info, set *commandSet, base bool) int {
+	best, fewest := -1, 0
+	for i, list := range categories {
+		exceptions := 0
+		for _, info := range list {
+			if set.has(info) == base {
+				exceptions++
+			}
+		}
+		if 2*exceptions < len(list) && (best < 0 || exceptions < fewest || exceptions == fewest && len(list) > len(categories[best])) {
+			best, fewest = i, exceptions
+		}
+	}
+	return best
+}

@@ -1,0 +1,68 @@
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// File returns the users as an aclfile has them.
+func (us *Users) File() string { return file(us.byName) }
+
+// File returns the users of the draft as an aclfile has them.
+func (d *Draft) File() string { return file(d.byName) }
+
+func file(byName map[string]*User) string {
+	var b strings.Builder
+	for _, u := range sorted(byName) {
+		b.WriteString(u.Line() + "\n")
+	}
+	return b.String()
+}
+
+// Load replaces all users by those of an aclfile. If that does not name the default user, it may do everything and has the
+// password of requirepass. The error tells of each wrong line, with the file's name, and shows no password.
+func (d *Draft) Load(name, text string) error {
+	clear(d.byName)
+	var wrong []string
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.Trim(line, spaces); line == "" || line[0] == '#' {
+			continue
+		}
+		if why := d.loadLine(name, i+1, strings.Split(line, " ")); why != "" {
+			wrong = append(wrong, why)
+		}
+	}
+	if len(wrong) > 0 {
+		return errors.New(strings.Join(wrong, " "))
+	}
+	if d.byName[DefaultName] == nil {
+		d.byName[DefaultName] = withPassword(unrestricted(DefaultName), d.from.RequirePass)
+	}
+	return nil
+}
+
+// loadLine adds the user of one line, or returns what is wrong with it.
+func (d *Draft) loadLine(file string, number int, words []string) (why string) {
+	at := fmt.Sprintf("%s:%d", file, number)
+	if words[0] != "user" || len(words) < 2 {
+		return at + " should start with user keyword followed by the username."
+	}
+	name := words[1]
+	rules, unmatched := joinSelectors(words[2:])
+	switch {
+	case strings.ContainsAny(name, spaces):
+		return at + ": username contains invalid characters."
+	case d.byName[name] != nil:
+		return fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d.", name, number)
+	case unmatched != "":
+		return at + ": Unmatched parenthesis in selector definition."
+	}
+	switch rule, err := d.put(d.grammar.newUser(name, d.from.Epoch+1), rules); {
+	case errors.Is(err, errUnknown):
+		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", at, rule, err)
+	case err != nil: // the rule may be a password
+		return fmt.Sprintf("%s: %v.", at, err)
+	}
+	return ""
+}

@@ -1,0 +1,202 @@
+package acl
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// ruleError is why a rule is refused, in Redis's words.
+type ruleError string
+
+func (e ruleError) Error() string { return string(e) }
+
+const (
+	errSyntax       ruleError = "Syntax error"
+	errUnknown      ruleError = "Unknown command or category name in ACL"
+	errFirstArg     ruleError = "Allowing first-arg of a subcommand is not supported"
+	errNoPassword   ruleError = "The password you are trying to remove from the user does not exist"
+	errHash         ruleError = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
+	errAfterAllKeys ruleError = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
+		"Try 'resetkeys' to start with an empty list of patterns"
+	errAfterAllChannels ruleError = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
+		"Try 'resetchannels' to start with an empty list of channels"
+)
+
+// Selector is a set of commands, with the keys and channels that they may use. A user may run a command if one selector
+// allows all of it.
+type Selector struct {
+	commands    commandSet
+	firstArgs   map[int][]string // by command.Info.ID: the command is allowed with one of these as its first argument
+	keys        []keyPattern
+	channels    []string
+	allKeys     bool
+	allChannels bool
+	described   string // what Commands returns
+}
+
+// permission is what may be done with a key.
+type permission uint8
+
+const (
+	read permission = 1 << iota
+	write
+)
+
+type keyPattern struct {
+	glob string
+	may  permission
+}
+
+// commandSet has a bit for each command.Info.ID. The last word stands for the commands of later versions.
+type commandSet [(command.MaxNumber+1)/64 + 1]uint64
+
+var allCommands = func() (all commandSet) {
+	for i := range all {
+		all[i] = ^uint64(0)
+	}
+	return all
+}()
+
+func (c *commandSet) has(info *command.Info) bool { return c[info.ID/64]&(1<<(info.ID%64)) != 0 }
+
+// hasLater tells whether the set began with all commands.
+func (c *commandSet) hasLater() bool { return c[len(c)-1] != 0 }
+
+// set adds or removes a command with its subcommands.
+func (c *commandSet) set(info *command.Info, allowed bool) {
+	if bit := uint64(1) << (info.ID % 64); allowed {
+		c[info.ID/64] |= bit
+	} else {
+		c[info.ID/64] &^= bit
+	}
+	for _, sub := range info.Subs() {
+		c.set(sub, allowed)
+	}
+}
+
+// InCategory returns the commands and subcommands of a category.
+func InCategory(table *command.Table, category command.Category) (list []*command.Info) {
+	for _, info := range table.All() {
+		if info.Flags&command.Internal == 0 && info.Categories()&category != 0 {
+			list = append(list, info)
+		}
+	}
+	return list
+}
+
+func (s *Selector) clone() *Selector {
+	c := *s
+	c.firstArgs, c.keys, c.channels = maps.Clone(s.firstArgs), slices.Clone(s.keys), slices.Clone(s.channels)
+	return &c
+}
+
+// apply carries out one rule.
+func (s *Selector) apply(table *command.Table, rule string) error {
+	switch strings.ToLower(rule) {
+	case "":
+		return errSyntax
+	case "allkeys", "~*":
+		s.allKeys, s.keys = true, nil
+	case "resetkeys":
+		s.allKeys, s.keys = false, nil
+	case "allchannels", "&*":
+		s.allChannels, s.channels = true, nil
+	case "resetchannels":
+		s.allChannels, s.channels = false, nil
+	case "allcommands", "+@all":
+		s.commands, s.firstArgs = allCommands, nil
+	case "nocommands", "-@all":
+		s.commands, s.firstArgs = commandSet{}, nil
+	default:
+		switch rule[0] {
+		case '~', '%':
+			return s.addKeys(rule)
+		case '&':
+			return s.addChannels(rule[1:])
+		case '+', '-':
+			return s.setCommands(table, rule[1:], rule[0] == '+')
+		}
+		return errSyntax
+	}
+	return nil
+}
+
+// spaces separate rules, so no name or pattern may have one.
+const spaces = " \t\n\v\f\r\x00"
+
+var permissions = map[string]permission{"": read | write, "%R": read, "%W": write, "%RW": read | write, "%WR": read | write}
+
+func (s *Selector) addKeys(rule string) error {
+	letters, glob, _ := strings.Cut(rule, "~")
+	may := permissions[strings.ToUpper(letters)]
+	switch at := slices.IndexFunc(s.keys, func(p keyPattern) bool { return p.glob == glob }); {
+	case s.allKeys:
+		return errAfterAllKeys
+	case may == 0 || strings.ContainsAny(glob, spaces):
+		return errSyntax
+	case at >= 0:
+		s.keys[at].may |= may
+	default:
+		s.keys = append(s.keys, keyPattern{glob, may})
+	}
+	return nil
+}
+
+func (s *Selector) addChannels(glob string) error {
+	switch {
+	case s.allChannels:
+		return errAfterAllChannels
+	case strings.ContainsAny(glob, spaces):
+		return errSyntax
+	case !slices.Contains(s.channels, glob):
+		s.channels = append(s.channels, glob)
+	}
+	return nil
+}
+
+// setCommands allows or forbids a command, a subcommand or, with "@", a category.
+func (s *Selector) setCommands(table *command.Table, name string, allowed bool) error {
+	var list []*command.Info
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		list = InCategory(table, command.ParseCategory([]byte(category)))
+	} else if info := table.Named([]byte(name)); info != nil {
+		list = append(list, info)
+	} else if bar := strings.LastIndexByte(name, '|'); allowed && bar >= 0 {
+		return s.addFirstArg(table.Named([]byte(name[:bar])), name[bar+1:])
+	}
+	if len(list) == 0 {
+		return errUnknown
+	}
+	for _, info := range list {
+		s.commands.set(info, allowed)
+		delete(s.firstArgs, info.ID)
+	}
+	return nil
+}
+
+// addFirstArg carries out a rule such as +select|0.
+func (s *Selector) addFirstArg(info *command.Info, arg string) error {
+	switch {
+	case info == nil:
+		return errUnknown
+	case info.Parent != nil:
+		return errFirstArg
+	case arg == "" || strings.ContainsAny(arg, spaces):
+		return errSyntax
+	case len(info.Subs()) > 0:
+		return errUnknown
+	case s.firstArgs == nil:
+		s.firstArgs = map[int][]string{}
+	}
+	if !s.hasFirstArg(info, arg) {
+		s.firstArgs[info.ID] = append(slices.Clip(s.firstArgs[info.ID]), arg) // the list may be an older user's too
+	}
+	return nil
+}
+
+func (s *Selector) hasFirstArg(info *command.Info, arg string) bool {
+	return slices.ContainsFunc(s.firstArgs[info.ID], func(a string) bool { return len(a) == len(arg) && strings.EqualFold(a, arg) })
+}

@@ -1,0 +1,124 @@
+package acl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Users are all users of a cluster at one moment. Read makes them of their Stored form.
+type Users struct {
+	Stored
+	// Epoch counts the changes. At 0 there is only the default user, as requirepass makes it.
+	Epoch   uint64
+	Default *User
+
+	secret string // random, for signatures that all nodes can check
+	byName map[string]*User
+}
+
+// Find returns a user, nil if there is none of this name.
+func (us *Users) Find(name string) *User { return us.byName[name] }
+
+// Now returns what has become of a user of earlier Users: Nobody if it was deleted.
+func (us *Users) Now(u *User) *User {
+	switch now := us.byName[u.Name]; {
+	case u == Node || u == Nobody:
+		return u
+	case now == nil || now.Created != u.Created:
+		return Nobody
+	default:
+		return now
+	}
+}
+
+// All returns the users in the order of their names.
+func (us *Users) All() []*User { return sorted(us.byName) }
+
+func sorted(byName map[string]*User) []*User {
+	return slices.SortedFunc(maps.Values(byName), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// Open tells whether clients need not log in.
+func (us *Users) Open() bool { return us.Default.on && us.Default.noPass }
+
+// Authenticate returns the user if it is enabled and has this password, else nil.
+func (us *Users) Authenticate(name, password string) *User {
+	hashed := hash(password) // also for an unknown name, so that the time does not tell
+	if u := us.byName[name]; u != nil && u.accepts(hashed) {
+		return u
+	}
+	return nil
+}
+
+// SigningKey returns a key for proofs that somebody has logged in as the user. All nodes have the same one, and it changes
+// with the user's passwords. Their hashes are not enough to compute it.
+func (us *Users) SigningKey(u *User) []byte {
+	return fmt.Appendf(nil, "%s %d %s", hash(cmp.Or(us.secret, us.RequirePass)+"\x00signing key"), u.Created, u.Login())
+}
+
+// Draft is the next epoch of Users while it is made. After an error it must not be stored.
+type Draft struct {
+	grammar Grammar
+	from    *Users
+	byName  map[string]*User
+}
+
+// Draft begins a change.
+func (us *Users) Draft(g Grammar) *Draft { return &Draft{g, us, maps.Clone(us.byName)} }
+
+const (
+	errName      ruleError = "Usernames can't contain spaces or null characters"
+	errDefault   ruleError = "The 'default' user cannot be removed"
+	errTooMany   ruleError = "Too many ACL rules for one user"
+	maxRules               = 4096 // of one user at a time: patterns are compared with each other
+	maxSelectors           = 256  // of one user: a command may be checked against all
+)
+
+// Set is ACL SETUSER. Its error is Redis's, without the code.
+func (d *Draft) Set(name string, words []string) error {
+	rules, unmatched := joinSelectors(words)
+	u := cmp.Or(d.byName[name], d.grammar.newUser(name, d.from.Epoch+1)).clone()
+	switch {
+	case strings.ContainsAny(name, spaces):
+		return errName
+	case unmatched != "":
+		return ruleError("Unmatched parenthesis in acl selector starting at '" + unmatched + "'.")
+	case u.newer: // they would be lost
+		return errors.New("this user has rules for commands that this node's version does not know: ask a node of the newer version")
+	}
+	if rule, err := d.put(u, rules); err != nil {
+		return ruleError("Error in ACL SETUSER modifier '" + rule + "': " + err.Error())
+	}
+	return nil
+}
+
+// put applies rules to a user and adds it. With an error it returns the rule that is wrong.
+func (d *Draft) put(u *User, rules []string) (wrong string, err error) {
+	d.byName[u.Name] = u
+	for i, rule := range rules {
+		if err := u.apply(d.grammar, rule); err != nil {
+			return rule, err
+		}
+		if i == maxRules || len(u.Selectors) > maxSelectors {
+			return rule, errTooMany
+		}
+	}
+	u.Selectors[0].describe(d.grammar.Table)
+	return "", nil
+}
+
+// Delete is ACL DELUSER. It returns how many of the users there were.
+func (d *Draft) Delete(names []string) (int, error) {
+	if slices.Contains(names, DefaultName) {
+		return 0, errDefault
+	}
+	before := len(d.byName)
+	for _, name := range names {
+		delete(d.byName, name)
+	}
+	return before - len(d.byName), nil
+}
