@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"crypto/subtle"
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -40,6 +41,21 @@ const errBitopNot reply.Error = "ERR BITOP NOT must be called with a single sour
 // longest source; what a source lacks counts as zeros.
 type bitFold func(result, source []byte)
 
+// foldBlock is how many bytes of the result are made at a time, so that they stay in the processor's first cache.
+const foldBlock = 4 << 10
+
+// all makes the result of all sources.
+func (fold bitFold) all(result []byte, sources [][]byte) {
+	for from := 0; from < len(result); from += foldBlock {
+		part := func(b []byte) []byte { return b[min(from, len(b)):min(from+foldBlock, len(b))] }
+		block := part(result)
+		clear(block[copy(block, part(sources[0])):])
+		for _, s := range sources[1:] {
+			fold(block, part(s))
+		}
+	}
+}
+
 func bitop(t *saga.Tx) {
 	var fold bitFold
 	negate := false
@@ -71,18 +87,14 @@ func bitop(t *saga.Tx) {
 		return
 	}
 	var result []byte
-	if longest < data.LeastExtent {
+	if longest < data.LeastExtent || t.Way().ByMessages() { // by messages it is stored after this function has returned
 		result = make([]byte, longest)
 	} else {
 		room := data.NewExtent(longest)
 		defer room.Withdraw()
 		result = room.Offer(room.Room()[:longest])
-		clear(result[len(sources[0]):])
 	}
-	copy(result, sources[0])
-	for _, s := range sources[1:] {
-		fold(result, s)
-	}
+	fold.all(result, sources)
 	if negate {
 		for i := range result {
 			result[i] = ^result[i]
@@ -155,17 +167,4 @@ func foldOr(result, source []byte) {
 	}
 }
 
-func foldXor(result, source []byte) {
-	le := binary.LittleEndian
-	for len(source) >= 32 {
-		r, s := result[:32], source[:32]
-		le.PutUint64(r, le.Uint64(r)^le.Uint64(s))
-		le.PutUint64(r[8:], le.Uint64(r[8:])^le.Uint64(s[8:]))
-		le.PutUint64(r[16:], le.Uint64(r[16:])^le.Uint64(s[16:]))
-		le.PutUint64(r[24:], le.Uint64(r[24:])^le.Uint64(s[24:]))
-		result, source = result[32:], source[32:]
-	}
-	for i, b := range source {
-		result[i] ^= b
-	}
-}
+func foldXor(result, source []byte) { subtle.XORBytes(result, result, source) }

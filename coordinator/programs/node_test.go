@@ -20,14 +20,15 @@ import (
 
 // localNode is a node of some shard actors, whose commands all run inline.
 type localNode struct {
-	t      testing.TB
-	env    *saga.Env
-	runner *saga.Runner
-	config *engine.Config
-	now    int64
-	db     int
-	proto  uint8
-	events []string // "event key@db"
+	t         testing.TB
+	env       *saga.Env
+	runner    *saga.Runner
+	config    *engine.Config
+	now       int64
+	db        int
+	proto     uint8
+	events    []string // "event key@db"
+	meanwhile func()   // runs while an order is on its way
 }
 
 type localEffects localNode

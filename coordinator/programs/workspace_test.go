@@ -37,6 +37,9 @@ func (d *courier) Order(_ directory.Number, _ directory.Process, o *engine.Order
 		steps += len(w.Steps)
 	}
 	d.kinds = append(d.kinds, fmt.Sprint(kind, " ", steps))
+	if d.n.meanwhile != nil {
+		d.n.meanwhile()
+	}
 	return d.participants.Take(o)
 }
 

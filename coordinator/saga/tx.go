@@ -212,7 +212,8 @@ func (t *Tx) Do(steps []Step) {
 }
 
 // Finish runs the program's last steps, which cannot fail and whose replies are not needed. By
-// messages the shards carry them out when they prepare, which saves a round trip.
+// messages the shards carry them out when they prepare, which saves a round trip. So their words must
+// stay valid after the program has returned.
 func (t *Tx) Finish(steps []Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && r.workspace == nil {
 		r.final = steps
