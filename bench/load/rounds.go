@@ -74,6 +74,10 @@ func (r *run) job(ctx context.Context, s *side, w workload.Workload, pipeline in
 		Threads:   r.cfg.Threads,
 		Progress:  &r.progress.requests,
 	}
+	if w.Slow && job.Clients > 1 {
+		job.Clients = 1
+		r.note("%s was sent by one client: with more, a reply would take many seconds", w.Name)
+	}
 	if s.hashTags {
 		job.Workload = w.WithTags(job.Shape)
 		if job.Workload.Tagged && !r.cfg.HashTags {

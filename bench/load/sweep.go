@@ -58,28 +58,35 @@ func (r *run) sweep(ctx context.Context) error {
 		}
 	}
 	return r.progress.during("deleting the keys of this run", func() error {
-		for _, name := range slices.Sorted(maps.Keys(keys)) {
-			if err := r.unlink(ctx, name, keys[name]); err != nil {
-				return fmt.Errorf("deleting the keys of this run: %w", err)
-			}
+		if err := r.unlink(ctx, keys); err != nil {
+			return fmt.Errorf("deleting the keys of this run: %w", err)
 		}
 		return nil
 	})
 }
 
-// unlink deletes a key, or all that its name stands for.
-func (r *run) unlink(ctx context.Context, name string, shape workload.Shape) error {
+// unlink deletes keys, or all that their names stand for.
+func (r *run) unlink(ctx context.Context, keys map[string]workload.Shape) error {
 	job, err := r.job(ctx, r.sides[0], workload.Workload{}, 1)
 	if err != nil {
 		return err
 	}
-	fill := workload.Prefill{Request: [][]string{{"UNLINK", name}}, Key: name}
-	if k, drawn := workload.NewKey(name); drawn {
-		fill.Over = k.Space
-	} else {
-		shape.Keys, job.Slots = 1, nil
+	var single workload.Prefill // one job for all names of one key each: a job opens connections
+	for _, name := range slices.Sorted(maps.Keys(keys)) {
+		request := []string{"UNLINK", name}
+		k, drawn := workload.NewKey(name)
+		if !drawn {
+			single.Request = append(single.Request, request)
+			continue
+		}
+		job.Shape = keys[name]
+		if _, err := (drive.Builtin{}).Prefill(ctx, job, workload.Prefill{Request: [][]string{request}, Key: name, Over: k.Space}); err != nil {
+			return err
+		}
 	}
-	job.Shape = shape
-	_, err = drive.Builtin{}.Prefill(ctx, job, fill)
+	if len(single.Request) > 0 {
+		job.Shape.Keys, job.Slots = 1, nil
+		_, err = drive.Builtin{}.Prefill(ctx, job, single)
+	}
 	return err
 }

@@ -80,9 +80,9 @@ func large(shape Shape) []Workload {
 	return []Workload{
 		{Name: "SINTER", About: "the common members of 1,000 and 100,000", Request: one("SINTER", "set:large", "set:small"),
 			Prefill: once(sets("SADD", "set:large", largeSet, 0, plain), sets("SADD", "set:small", smallSet, largeSet-smallSet/2, plain))},
-		{Name: "ZUNIONSTORE", About: "join two sorted sets of 10,000", Request: one("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
+		{Name: "ZUNIONSTORE", Slow: true, About: "join two sorted sets of 10,000", Request: one("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
 			Prefill: once(sets("ZADD", "zset:a", largeZset, 0, scored), sets("ZADD", "zset:b", largeZset, largeZset/2, scored))},
-		{Name: "SORT", About: "look up 10,000 keys", Request: one("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
+		{Name: "SORT", Slow: true, About: "look up 10,000 keys", Request: one("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
 			Prefill: once([]string{"DEL", "numbers"}, keys, sets("RPUSH", "numbers", sortedKeys, 0, func(i int) []string { return []string{strconv.Itoa(i)} }))},
 		{Name: "BITOP", About: "AND of two strings of 1 MB", Request: one("BITOP", "AND", "text:both", "text:a", "text:b"),
 			Prefill: once([]string{"SET", "text:a", text}, []string{"SET", "text:b", text})},

@@ -96,6 +96,8 @@ type Workload struct {
 	Prefill *Prefill
 	// MustHit says that after the prefill a null in a reply is a lost key.
 	MustHit bool
+	// Slow says that a request takes milliseconds, so that one client keeps a server busy.
+	Slow bool
 	// Standard is redis-benchmark's name (-t) of the same load; "" if it has none.
 	Standard string
 	// Draws is the space the random numbers of Request come from.
