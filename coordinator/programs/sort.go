@@ -169,6 +169,9 @@ func (s *sorting) text(element int) []byte {
 // write gives what is asked for of the places from … end to out. at tells by place
 // and element where in the list of a lookup it stands.
 func (s *sorting) write(out sortOutcome, looks []*lookup, from, end int, at func(place, element int) int) {
+	if s.store == nil && len(looks) > 0 {
+		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))
+	}
 	for place := from; place < end; place++ {
 		element := s.element(place)
 		if len(s.gets) == 0 {

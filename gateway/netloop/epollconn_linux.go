@@ -257,7 +257,7 @@ func (c *epollConn) flush() {
 	}
 	sent := 0
 	for sent < len(c.W.Buf) {
-		if sent >= sendAtOnce {
+		if sent >= sendAtOnce && (c.own || len(c.W.Buf) > 2*sendAtOnce) { // to send a short rest costs less than to copy it
 			c.later()
 			break
 		}

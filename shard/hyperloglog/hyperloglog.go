@@ -30,8 +30,7 @@ func find(c *engine.Ctx) (h []byte, r data.Ref, ok bool) {
 	if !ok || r == 0 {
 		return nil, r, ok
 	}
-	var scratch [20]byte
-	if h = c.StringBytes(r, &scratch); !hll.Valid(h) {
+	if h = c.KS.Arena.Val(r); c.KS.IsInt(r) || !hll.Valid(h) {
 		c.Out.Error(ErrNoSketch)
 		return nil, 0, false
 	}

@@ -71,7 +71,7 @@ func addInPlace(c *engine.Ctx, h []byte, r data.Ref) (changed bool) {
 // addToCopy makes a new string of a sparse sketch, if that changes or is not there yet. ok is false, and nothing has
 // changed, if it is damaged.
 func addToCopy(c *engine.Ctx, h []byte, r data.Ref) (changed, ok bool) {
-	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax}
+	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax, Room: c.KS.Spacious(nil, 2*len(h))}
 	if r == 0 {
 		e.Bytes, e.Copied, changed = hll.New(), true, true
 	}

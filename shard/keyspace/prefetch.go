@@ -14,7 +14,7 @@ const (
 	MaxPrefetch = 16
 	// prefetchFrom is how many keys a database must have. Fewer keys are in the processor's
 	// caches anyway.
-	prefetchFrom = 1 << 10
+	prefetchFrom = 64
 )
 
 // Prefetcher loads into the processor's cache what lookups of keys need. The caller owns

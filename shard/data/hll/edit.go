@@ -1,11 +1,14 @@
 package hll
 
+import "slices"
+
 // Edit changes a sketch in memory of its own, which it takes when the first change comes.
 type Edit struct {
 	Bytes []byte // the sketch, at first the caller's
 	// SparseLimit is the length in bytes beyond which a sparse sketch becomes dense.
 	SparseLimit int
-	Copied      bool // Bytes are the Edit's own
+	Copied      bool   // Bytes are the Edit's own
+	Room        []byte // memory for that copy, if the caller has some
 }
 
 // Set makes a register at least value. It returns whether that has changed it.
@@ -48,7 +51,7 @@ const longestChange = 3
 
 func (e *Edit) own() {
 	if !e.Copied {
-		e.Bytes, e.Copied = append(make([]byte, 0, len(e.Bytes)+longestChange), e.Bytes...), true
+		e.Bytes, e.Copied = append(slices.Grow(e.Room[:0], len(e.Bytes)+longestChange), e.Bytes...), true
 	}
 }
 

@@ -59,26 +59,44 @@ type place struct {
 	at, prev int // where the run and the one before it begin, prev -1: none
 }
 
+// heads tells of each first byte of a run how many registers it stands for, and whether a second byte adds its value to them.
+var heads = func() (table [256]struct{ registers, long int16 }) {
+	for b := range table {
+		r := runAt([]byte{byte(b)}, 0)
+		table[b].registers, table[b].long = int16(r.len), int16(1-r.size) // long is a mask
+	}
+	return table
+}()
+
+// skip returns where a run begins that is a little before the one with a register, or is the first, and its first register.
+// It adds up blocks of bytes without a branch, as no processor can predict the kinds of runs.
+func skip(h []byte, index int) (at, first int) {
+	const block = 8
+	at = headerSize
+	for next, sum := at, 0; next+block < len(h); {
+		n, second := 0, 0
+		for _, b := range h[next : next+block] {
+			n += int(b)&second | int(heads[b].registers)&^second
+			second = int(heads[b].long) &^ second
+		}
+		if n += int(h[next+block]) & second; sum+n > index {
+			break
+		}
+		at, first = next, sum
+		next, sum = next+block-second, sum+n
+	}
+	return at, first
+}
+
 // find looks for a register. ok is false if the sketch ends before it.
 func find(h []byte, index int) (f place, ok bool) {
-	at, prev, left := headerSize, -1, index // registers before it from at on
-	for at < len(h) {
-		n, size := int(h[at]), 1
-		switch {
-		case n&0x80 != 0:
-			n = n&3 + 1
-		case n&0x40 == 0:
-			n++
-		default:
-			n, size = runAt(h, at).len, 2
+	f.at, f.first = skip(h, index)
+	for f.prev = -1; f.at < len(h); f.prev, f.at, f.first = f.at, f.at+f.size, f.first+f.len {
+		if f.run = runAt(h, f.at); index < f.first+f.len {
+			return f, f.at+f.size <= len(h)
 		}
-		if left < n {
-			return place{run: runAt(h, at), first: index - left, at: at, prev: prev}, at+size <= len(h)
-		}
-		left -= n
-		prev, at = at, at+size
 	}
-	return place{at: at, prev: prev}, false
+	return f, false
 }
 
 // replace gives the register a greater value, by the same steps as Redis, so that the bytes are the same. It returns false,

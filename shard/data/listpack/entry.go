@@ -196,11 +196,20 @@ func encodedLen(b []byte) int {
 	return 0
 }
 
+// sizes has the whole length of an entry by its first byte, 0 where that does not tell it.
+var sizes = func() (table [256]uint8) {
+	for c := range enc64Int + 1 {
+		if c < enc12Str || c > enc32Str {
+			table[c] = uint8(sizeOther([]byte{byte(c)}))
+		}
+	}
+	return table
+}()
+
 // SizeAt returns the whole length in bytes of the entry that starts at b[0].
 func SizeAt(b []byte) int {
-	c := b[0]
-	if c&0xc0 == enc6Str { // the most common entry, worth inlining
-		return 2 + int(c&0x3f)
+	if n := sizes[b[0]]; n != 0 {
+		return int(n)
 	}
 	return sizeOther(b)
 }

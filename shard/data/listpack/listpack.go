@@ -140,7 +140,7 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 		c := p[off]
 		if c&0xc0 == enc6Str { // by far the most common, and its size is at hand
 			end := off + 1 + int(c&0x3f)
-			if string(p[off+1:end]) == string(b) {
+			if (len(b) == 0 || p[end-1] == b[len(b)-1]) && string(p[off+1:end]) == string(b) { // names mostly differ at their end
 				return off
 			}
 			off = end + 1
