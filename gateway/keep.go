@@ -39,9 +39,6 @@ type DumpConfig struct {
 // dumpName is Redis's name for the file.
 const dumpName = "dump.rdb"
 
-// aofFolder is where a Redis with appendonly has data that are newer than its RDB file.
-const aofFolder = "appendonlydir"
-
 // keeper keeps the keys of the cluster in a file. It implements session.Saves.
 type keeper struct {
 	saves
@@ -80,9 +77,12 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 	case epochs == nil || k.read != nil || k.file == nil || !cfg.Dump.Read || !k.g.storage.empty():
 		return k.read != nil, nil
 	}
-	if _, err := os.Stat(filepath.Join(cfg.Dump.Dir, aofFolder)); !errors.Is(err, fs.ErrNotExist) {
-		return false, refuse(fmt.Sprintf("%s has an %s, whose data are newer than those of %s, and which this version does not read",
-			cfg.Dump.Dir, aofFolder, cfg.Dump.Name))
+	for _, setting := range []string{"appenddirname", "appendfilename"} { // of Redis 7, and of those before it
+		log := k.g.Server.Config.Value(setting)
+		if _, err := os.Stat(filepath.Join(cfg.Dump.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
+			return false, refuse(fmt.Sprintf("%s has an %s, whose data are newer than those of %s, and which this version does not read",
+				cfg.Dump.Dir, log, cfg.Dump.Name))
+		}
 	}
 	began := time.Now()
 	k.read, err = k.file.ReadFile(ctx, len(epochs), k.g.Server.Engine.Load(), func(read, of int64) {

@@ -113,10 +113,11 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	}
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
-		ClientPort: g.at.plain.Port, SlotsPort: g.at.slots.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
+		Endpoints:  directory.Endpoints{SlotsPort: g.at.slots.Port, Announced: settings.Announced(g.Server.Config)},
+		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, GossipKey: c.GossipKey, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
-		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: append(c.founding(), foundingUsers(g.Server)...), Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: append(founding(cfg), foundingUsers(g.Server)...), Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
 	})
@@ -131,11 +132,14 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 }
 
 // founding are the settings of a cluster that the node founds, beyond what the node itself was started with.
-func (c *ClusterConfig) founding() []string {
-	if c.Copies == 0 {
-		return nil
+func founding(cfg *Config) (pairs []string) {
+	if n := cfg.Cluster.Copies; n != 0 {
+		pairs = append(pairs, "copies", strconv.Itoa(n))
 	}
-	return []string{"copies", strconv.Itoa(c.Copies)}
+	if seconds, given := cfg.Settings["replace-after"]; given { // only the catalog obeys it
+		pairs = append(pairs, "replace-after", seconds)
+	}
+	return pairs
 }
 
 // waiting is a node that waits for the other members of its cluster.
@@ -221,8 +225,11 @@ func (m *member) run() {
 	})
 }
 
-// compare tells whoever has started the node if the cluster keeps another number of copies.
+// compare tells whoever has started the node if the cluster keeps another number of copies, or other addresses.
 func (m *member) compare() {
+	if me := m.Directory().Me(); me != nil && me.Announced != settings.Announced(m.g.Server.Config) {
+		m.g.log.Warn("other nodes do not announce this one's addresses, as some are of an older version: start it again once all are upgraded")
+	}
 	if has := m.g.Server.Config.Value("copies"); m.copies != 0 && strconv.Itoa(m.copies) != has {
 		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", has)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -79,6 +80,12 @@ const (
 // now it closes Ended at once, and the node's data is lost.
 func (g *Gateway) Shutdown(now bool) {
 	g.shutdown.Begin(session.ShutdownOptions{Now: now, NoSave: now, Force: true}, nil)
+}
+
+// Signalled is Shutdown with the options of a setting, shutdown-on-sigint or shutdown-on-sigterm.
+func Signalled(g *Gateway, setting string) {
+	has := func(word string) bool { return slices.Contains(strings.Fields(g.Server.Config.Value(setting)), word) }
+	g.shutdown.Begin(session.ShutdownOptions{Now: has("now"), Save: has("save"), NoSave: has("nosave"), Force: true, Unsaved: has("force")}, nil)
 }
 
 // Ended is closed when the node must end. The caller then calls Stop.

@@ -62,9 +62,7 @@ type Member struct {
 	Host string
 	// The ports of clients, gossip, control messages and streams of the data path.
 	ClientPort, GossipPort, ActorPort, StreamPort int
-	// SlotsPort is where clients find a node of a Redis Cluster; 0: its version has no
-	// such port, and is one at ClientPort.
-	SlotsPort int
+	Endpoints
 	// Incarnation is another at each start of its process: what was in memory of
 	// the last one is gone.
 	Incarnation uint64
@@ -75,6 +73,21 @@ type Member struct {
 	// Copies are those of the log of its present process that are in sync: each has all that was ever called safe, but
 	// for Bare shards. Behind the last there are zero values.
 	Copies [MaxCopies - 1]Copy
+}
+
+// Endpoints is where clients find a member, besides its Host and ClientPort.
+type Endpoints struct {
+	// SlotsPort is where clients find a node of a Redis Cluster; 0: its version has no
+	// such port, and is one at ClientPort.
+	SlotsPort int
+	Announced Announced
+}
+
+// Announced is what clients are told in place of a member's own address and ports, as behind Docker or NAT. Zero values
+// replace nothing.
+type Announced struct {
+	IP, Hostname                   string
+	ClientPort, SlotsPort, TLSPort uint16
 }
 
 // Takes tells whether the member can be given shards.

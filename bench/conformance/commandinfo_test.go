@@ -19,6 +19,7 @@ var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
 var allowedInfoDifferences = map[string]string{
 	"client|no-touch":  "of Redis 7.2",
 	"client|setinfo":   "of Redis 7.2",
+	"sentinel":         "of Redis Sentinel",
 	"troupe":           "Troupe's own",
 	"troupe|drain":     "Troupe's own",
 	"troupe|figures":   "Troupe's own",

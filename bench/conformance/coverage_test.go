@@ -13,6 +13,7 @@ import (
 
 // uncovered are the listed commands that no case can send, with the reason.
 var uncovered = map[string]string{
+	"sentinel":         "a redis-server does not have it; its test is bench/robustness/sentinel_test.go",
 	"shutdown":         "it ends the server; its tests are beside its handler",
 	"client|no-touch":  "of Redis 7.2; its test is gateway/no_touch_test.go",
 	"client|setinfo":   "of Redis 7.2; its tests are beside its handler",

@@ -53,11 +53,12 @@ func root() *cobra.Command {
 		Use:           "troupe",
 		Short:         "A Redis made of actors",
 		Version:       version.Line(),
-		Args:          cobra.NoArgs,
+		Args:          atMostAFile,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE:          node.RunE,
 	}
+	cmd.Flags().SetNormalizeFunc(node.Flags().GetNormalizeFunc())
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "say which version this is")
 	cmd.AddCommand(node, benchCommand(), clusterCommand(), devCommand(), topCommand(), repairCommand(), versionCommand())

@@ -11,9 +11,11 @@ import (
 	"os/signal"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/collector"
@@ -40,41 +42,18 @@ One that comes later gives --join too, and no --bootstrap-expect. Any node answe
 With --dir a cluster whose nodes were all stopped or killed comes back by itself, with all keys, in whatever order they start;
 without, it is founded anew.
 
-Each flag can also be given as an environment variable, such as TROUPE_GOSSIP_PORT for --gossip-port.`
+FILE is a redis.conf. The node names each directive that has no effect here, and does not start with one that would be
+unsafe to ignore. Each flag below is a directive too, and each setting of CONFIG GET is a flag. With a file the node
+works in its dir, and ignores SIGHUP.
+
+Each flag can also be given as an environment variable, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags overrule
+variables, and these the file.`
 
 func nodeCommand() *cobra.Command {
 	cfg := gateway.DefaultConfig()
-	var level, save string
-	appendOnly := yesNo(true)
-	var child bool
-	var member memberFlags
-	cmd := &cobra.Command{
-		Use:   "node",
-		Short: "Start a node",
-		Long:  nodeHelp,
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			at, ok := settings.LogLevel(level)
-			if !ok {
-				return fmt.Errorf("--log-level %s: give debug, info or warn, or Redis's words: verbose, notice, warning", terminal.Quote(level))
-			}
-			cfg.Level = new(slog.LevelVar)
-			cfg.Level.Set(at)
-			cfg.Logger = slog.New(terminal.LogHandler(cmd.ErrOrStderr(), cfg.Level, child))
-			cfg.PortGiven, cfg.Console.Given = cmd.Flags().Changed("port"), cmd.Flags().Changed("console-port")
-			if err := member.apply(&cfg, cmd); err != nil {
-				return err
-			}
-			cfg.Dump.NoLog = !bool(appendOnly)
-			if err := keepKeys(&cfg, save, cmd.Flags().Changed("save")); err != nil {
-				return err
-			}
-			if child {
-				cmd.SetContext(untilOver(cmd.Context(), cmd.InOrStdin()))
-			}
-			return runNode(cmd, cfg, child)
-		},
-	}
+	cfg.Settings = map[string]string{}
+	n := &nodeStart{cfg: &cfg, appendOnly: true}
+	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: atMostAFile, RunE: n.run}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken")
@@ -87,23 +66,42 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "`which` keys go when there is no more room\nnoeviction: none, writes are refused; "+
 		"allkeys- or volatile- (those that expire) with lru, lfu or random; volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
-	f.StringVar(&save, "save", settings.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
+	f.StringVar(&n.save, "save", settings.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
 		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
 	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nwithout this flag the next free one, if it is taken; 0: none")
-	f.StringVar(&level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
+	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
 	under(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	under(f, "Watching", "console-port", "log-level")
-	f.Var(&appendOnly, "appendonly", "`yes` keeps every change in --dir at once, no only saves dump.rdb there")
+	f.Var(&n.appendOnly, "appendonly", "`yes` keeps every change in --dir at once, no only saves dump.rdb there")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
 	under(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
 	addUserFlags(f, &cfg)
-	member.add(f)
-	f.BoolVar(&child, childFlag, false, "started by `troupe dev`, which greets for all nodes and ends them")
+	n.member.add(f)
+	addServiceFlags(f, n)
+	f.BoolVar(&n.child, childFlag, false, "started by `troupe dev`, which greets for all nodes and ends them")
 	_ = f.MarkHidden(childFlag) // it is there
+	addOtherSettings(f, &cfg)
 	return cmd
 }
 
-func runNode(cmd *cobra.Command, cfg gateway.Config, child bool) error {
+// addServiceFlags adds the flags for a node that runs as a service, or behind other addresses.
+func addServiceFlags(f *pflag.FlagSet, n *nodeStart) {
+	addSettings(f, n.cfg, "Watching",
+		"logfile", "`file` for the log, in place of standard error\nit is opened for each line, so logrotate needs no signal",
+		"log-format", "`form` of the log: text or json (text)",
+		"pidfile", "`file` that has the number of the node's process while it runs",
+		"daemonize", "`yes` runs the node in the background")
+	addSettings(f, n.cfg, "Addresses for clients, behind Docker or NAT",
+		"cluster-announce-ip", "`address` that clients of a Redis Cluster or of Sentinel are told (that of --advertise)",
+		"cluster-announce-hostname", "`name` that they are told with --cluster-preferred-endpoint-type hostname",
+		"cluster-announce-port", "`port` that clients of a Redis Cluster are told (--slots-port)",
+		"replica-announce-port", "`port` that clients of Sentinel are told (--port)")
+	f.BoolVar(&n.daemon, daemonFlag, false, "started by daemonize")
+	f.Lookup(daemonFlag).Hidden = true
+}
+
+// runNode returns when the node has ended. It calls started each time that it begins to serve.
+func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Config, *gateway.Gateway)) error {
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -111,6 +109,9 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, child bool) error {
 	// Event loops keep their processors while they wait, so the rest of the program, the
 	// collector too, has as many beside them as without.
 	cfg.Loops, cfg.OwnProcs = gateway.DefaultLoops(), true
+	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
+		cfg.Loops = n
+	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
 	cfg.Say = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
 	for anew := true; anew; {
@@ -121,7 +122,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, child bool) error {
 		if err != nil {
 			return err
 		}
-		welcome(cmd, &cfg, g, child)
+		started(&cfg, g)
 		gc := collector.Start(g.Server.Stats.Commands.Load, cfg.Cluster != nil && cfg.Cluster.Witness)
 		awaitEnd(cmd.Context(), g)
 		gc.Stop()
@@ -164,6 +165,16 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, endSignals()...)
 	defer signal.Stop(signals)
+	end := func(now, interrupt bool) {
+		switch {
+		case now:
+			g.Shutdown(true)
+		case interrupt:
+			gateway.Signalled(g, "shutdown-on-sigint")
+		default:
+			gateway.Signalled(g, "shutdown-on-sigterm")
+		}
+	}
 	told := ctx.Done()
 	for {
 		select {
@@ -171,9 +182,10 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 			return
 		case <-told:
 			told = nil
-			g.Shutdown(errors.Is(context.Cause(ctx), errOver))
+			why := context.Cause(ctx) // it names a signal in its text only
+			end(errors.Is(why, errOver), strings.Contains(why.Error(), os.Interrupt.String()))
 		case s := <-signals:
-			g.Shutdown(s == os.Interrupt && g.LeavingFor() > insistAfter)
+			end(s == os.Interrupt && g.LeavingFor() > insistAfter, s == os.Interrupt)
 		}
 	}
 }
@@ -213,7 +225,11 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	if !password && !addr.IP.IsLoopback() {
 		fmt.Fprintln(w, "  No password is set, so clients on other machines are refused (protected mode): CONFIG SET requirepass sets one.")
 	}
-	fmt.Fprintln(w, "  Stop:     Ctrl-C")
+	stop := "Ctrl-C"
+	if g.Server.Config.Value("daemonize") == "yes" {
+		stop = fmt.Sprint("kill ", os.Getpid())
+	}
+	fmt.Fprintf(w, "  Stop:     %s\n", stop)
 }
 
 // forClusterClients tells at which port a node is one of a Redis Cluster.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -20,7 +21,7 @@ const dumpName = "dump.rdb"
 
 // keepKeys says where the node saves keys, and when. given tells whether a person has said so.
 func keepKeys(cfg *gateway.Config, save string, given bool) error {
-	cfg.Dump.Name = dumpName
+	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
 	}

@@ -45,7 +45,7 @@ func firstPage(out io.Writer, cmd *cobra.Command) {
 	fmt.Fprintf(out, "%s\n\n", style.Strong("Troupe, a Redis made of actors: any client, any keys, any number of nodes."))
 	program := terminal.Program()
 	for _, l := range [][2]string{
-		{"", "start a node; several find each other"},
+		{" [redis.conf]", "start a node; several find each other"},
 		{" dev", "start a whole cluster, to try things with"},
 		{" cluster status", "see a cluster; cluster --help: steer it"},
 		{" bench --peer", "measure a node beside a redis-server"},

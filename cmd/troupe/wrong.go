@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/settings"
 )
 
 // misuse is an error in what was typed: how the command is used is shown with it.
@@ -48,7 +47,7 @@ func explainMisuse(cmd *cobra.Command) {
 		}
 	}
 	if run := cmd.RunE; run != nil {
-		cmd.RunE = func(c *cobra.Command, args []string) error { return withVariables(c.Flags(), run(c, args)) }
+		cmd.RunE = func(c *cobra.Command, args []string) error { return withOrigins(c.Flags(), run(c, args)) }
 	}
 	for _, sub := range cmd.Commands() {
 		explainMisuse(sub)
@@ -59,8 +58,10 @@ func explainMisuse(cmd *cobra.Command) {
 func wrongWords(cmd *cobra.Command, args []string) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	switch {
-	case cmd.HasSubCommands() && strings.HasSuffix(args[0], ".conf"):
-		return &misuse{cmd, args[0] + ": there is no configuration file; give flags, and set the rest with CONFIG SET"}
+	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && atMostAFile(cmd, args[:1]) == nil:
+		return &misuse{cmd, terminal.Quote(args[1]) + ": give one file, and put a flag's value in quotes if it has spaces"}
+	case wants == "[FILE]":
+		return &misuse{cmd, terminal.Quote(args[0]) + ": node takes flags and a configuration file only"}
 	case cmd.HasSubCommands():
 		return &misuse{cmd, "unknown command " + terminal.Quote(args[0]) + meantCommand(cmd, args[0])}
 	case wants == "":
@@ -95,13 +96,9 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "":
 		return &misuse{cmd, "unknown flag -" + unknown.GetSpecifiedShortnames()}
 	case errors.As(err, &unknown):
-		var names []string
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 		name := unknown.GetSpecifiedName()
 		text := "unknown flag --" + name
-		if settings.CanSet(name) {
-			text += ": set it once the node runs, with CONFIG SET " + name
-		} else if found := terminal.Closest(name, names); found != "" {
+		if found := terminal.Closest(name, flagNames(cmd.Flags())); found != "" {
 			text += ": did you mean --" + found + "?"
 		}
 		return &misuse{cmd, text}
@@ -112,6 +109,11 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 		return &misuse{cmd, fmt.Sprintf("--%s: its %s is missing", missing.GetFlag().Name, what)}
 	}
 	return &misuse{cmd, err.Error()}
+}
+
+func flagNames(flags *pflag.FlagSet) (names []string) {
+	flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	return names
 }
 
 // wanted says what a flag takes that could not read its value.
@@ -164,20 +166,26 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	return failed
 }
 
-// withVariables adds to an error that names flags from which variables they are.
-func withVariables(flags *pflag.FlagSet, err error) error {
+// withOrigins adds to an error that names flags from which variables, or lines of the file, they are.
+func withOrigins(flags *pflag.FlagSet, err error) error {
 	if err == nil {
 		return nil
 	}
-	var from []string
+	var variables, lines []string
 	flags.VisitAll(func(f *pflag.Flag) {
-		_, environment := f.Annotations[fromVariable]
-		if environment && regexp.MustCompile(`--`+f.Name+`\b[^-]`).MatchString(err.Error()+" ") {
-			from = append(from, variable(f.Name))
+		if !f.Changed || !regexp.MustCompile(`--`+f.Name+`\b[^-]`).MatchString(err.Error()+" ") {
+			return
 		}
+		if _, environment := f.Annotations[fromVariable]; environment {
+			variables = append(variables, variable(f.Name))
+		}
+		lines = append(lines, f.Annotations[fromFile]...)
 	})
-	if len(from) == 0 {
-		return err
+	if len(variables) > 0 {
+		err = fmt.Errorf("%w (from the environment: %s)", err, strings.Join(variables, ", "))
 	}
-	return fmt.Errorf("%w (from the environment: %s)", err, strings.Join(from, ", "))
+	if len(lines) > 0 {
+		err = fmt.Errorf("%w (from %s)", err, strings.Join(lines, ", "))
+	}
+	return err
 }

@@ -18,7 +18,7 @@ import (
 func TestMisuse(t *testing.T) {
 	for _, c := range []struct{ words, want string }{
 		{"--prot 6400", "unknown flag --prot: did you mean --port?"},
-		{"--maxmemory-samples 9", "unknown flag --maxmemory-samples: set it once the node runs, with CONFIG SET maxmemory-samples"},
+		{"--maxmemory-samples 0", "--maxmemory-samples 0: argument must be between 1 and"},
 		{"--zebra", "unknown flag --zebra"},
 		{"-x", "unknown flag -x"},
 		{"staus", "unknown command staus: did you mean `troupe cluster status`?"},
@@ -27,7 +27,7 @@ func TestMisuse(t *testing.T) {
 		{"cluster status now", "now: status takes flags only"},
 		{"cluster forget", "forget: give NODE"},
 		{"cluster move 3", "move: give SHARD NODE"},
-		{"/etc/redis/redis.conf", "there is no configuration file"},
+		{"redis.conf --save 60 1", "1: give one file, and put a flag's value in quotes"},
 		{"--port", "--port: its port is missing"},
 		{"--port abc", "--port abc: give a whole number"},
 		{"--isolated=perhaps", "--isolated perhaps: give true or false"},
@@ -153,7 +153,7 @@ func TestHelp(t *testing.T) {
 		t.Errorf("troupe help staus: %v", err)
 	}
 	out, _ := command(t.Context(), "node", "--help")
-	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT", "node [flags]") {
+	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT", "node [FILE] [flags]") {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is not in the help:\n%s", text, out)
 		}

@@ -1,6 +1,9 @@
 package main
 
-import "errors"
+import (
+	"errors"
+	"strings"
+)
 
 // yesNo is a flag that takes what Redis's directives take.
 type yesNo bool
@@ -13,7 +16,7 @@ func (v *yesNo) String() string {
 }
 
 func (v *yesNo) Set(text string) error {
-	if text != "yes" && text != "no" {
+	if text = strings.ToLower(text); text != "yes" && text != "no" {
 		return errors.New("give yes or no")
 	}
 	*v = text == "yes"

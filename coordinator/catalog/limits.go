@@ -2,8 +2,8 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/directory"
 
-// Limits of the catalog. All of it is in the memory of every node, and in one snapshot, which is a message of 3.5
-// MiB at most. Of these, the largest number of members with the longest names takes 0.6 MiB.
+// Limits of the catalog. All of it is in the memory of every node, and in one snapshot, which is a message of 3.6
+// MiB at most. Of these, the largest number of members with the longest names takes 1 MiB.
 const (
 	// MaxShards keeps directories small, and shards large enough to be worth a move.
 	MaxShards = 1024
@@ -34,7 +34,7 @@ const (
 	// MaxEntry is the replica's bound of an entry. The largest script fits, and so do all settings at once.
 	MaxEntry = 1 << 20
 	// MaxSnapshot is the replica's bound of a snapshot.
-	MaxSnapshot = 7 << 19
+	MaxSnapshot = 3712 << 10
 	// MaxFormer is how many processes are remembered that have ended, and whose data their members have kept:
 	// enough for months, few beside the numbers for processes, which are used again.
 	MaxFormer = directory.MaxProcess / 16

@@ -18,11 +18,13 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 	m = Member{RaftID: e.GetRaftId(), Member: directory.Member{
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
-		ActorPort: int(e.GetActorPort()), StreamPort: int(e.GetStreamPort()), SlotsPort: int(e.GetSlotsPort()),
+		ActorPort: int(e.GetActorPort()), StreamPort: int(e.GetStreamPort()),
+		Endpoints:   directory.Endpoints{SlotsPort: int(e.GetSlotsPort())},
 		Incarnation: e.GetIncarnation(), Standing: directory.Standing{Since: at},
 		Abilities: directory.Abilities{Commands: string(e.GetCommands()), Disk: e.GetDisk(), Witness: e.GetWitness()},
 	}}
-	ok = isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
+	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
+	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
 	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.StreamPort, m.SlotsPort} {
 		ok = ok && port >= 0 && port <= 1<<16-1
 	}
@@ -57,6 +59,9 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 	}
 	if m.Witness && s.level < levelOfWitnesses { // older replicas would give it shards
 		return refuse(OldVersion)
+	}
+	if s.level < levelOfAnnounced { // older replicas take the member without it, and all must agree
+		m.Announced = directory.Announced{}
 	}
 	known := s.ByID(m.ID)
 	if other := s.ByRaftID(m.RaftID); other != nil && other != known {

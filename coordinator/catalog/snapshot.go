@@ -45,7 +45,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.StreamPort), SlotsPort: uint32(m.SlotsPort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
-		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness,
+		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 	}
 	for _, c := range m.Copies {
 		if c != (directory.Copy{}) {

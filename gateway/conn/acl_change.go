@@ -181,22 +181,22 @@ func saveUsers(srv *session.Server) reply.Error {
 	err := again.Load(name, users.File()) // a pattern in a selector cannot end with ")" there
 	if err != nil {
 		err = fmt.Errorf("the file could not be read again: %w", err)
-	} else if err = replaceFile(name, users.File()); err == nil {
+	} else if err = replaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
 	node := cmp.Or(srv.Env.Where.Load().Me(), &directory.Member{}).Name
 	return plain(fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 
-// replaceFile writes a file that only its owner may read. After a crash the file is the old or the new one.
-func replaceFile(name, text string) error {
+// replaceFile writes a file. After a crash the file is the old or the new one.
+func replaceFile(name, text string, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".tmp-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // it is gone if all went well
 	_, err = f.WriteString(text)
-	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+	if err := cmp.Or(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), name); err != nil {

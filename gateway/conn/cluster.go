@@ -160,7 +160,7 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	r.Out.Array(len(copies))
 	for _, c := range copies {
 		_, heard := v.linked(c)
-		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, c.Host, slotsPort(c), c.GossipPort, m.ID, heard, v.epoch(m.Number)))
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, ipOf(s, c), portOf(s, c), c.GossipPort, m.ID, heard, v.epoch(m.Number)))
 	}
 }
 

@@ -11,8 +11,9 @@ import (
 const (
 	errSlotsStay reply.Error = "ERR shards have their slots for good, and move between nodes by themselves: " +
 		"say `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
-	errEpochs        reply.Error = "ERR epochs are counted by the cluster's catalog and cannot be set: see `troupe cluster status`"
-	errNoFailover    reply.Error = "ERR there are no replicas to fail over to: `troupe cluster drain NODE` moves a node's shards to others"
+	errEpochs     reply.Error = "ERR epochs are counted by the cluster's catalog and cannot be set: see `troupe cluster status`"
+	errNoFailover reply.Error = "ERR all nodes are masters, and one that is stopped hands its shards over by itself: " +
+		"`troupe cluster drain NODE` moves them away for good"
 	errNoReplication reply.Error = "ERR a node cannot be made a replica: shards are spread over all nodes, see `troupe cluster status`"
 	errMeet          reply.Error = "ERR a node joins when it is started: start it with `troupe --join HOST`, naming any node of the cluster"
 	errNoReset       reply.Error = "ERR a node cannot be reset while it runs: say `troupe cluster drain NODE`, stop it, " +
@@ -107,7 +108,7 @@ var clusterFailoverRow = command.Row{
 	Number:     36,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: there are no replicas",
+	Summary:    "Refused: all nodes are masters",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,

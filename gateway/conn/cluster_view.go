@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -42,6 +42,7 @@ func viewOf(s *session.Session) view {
 	if local, err := netip.ParseAddrPort(s.Conn.Local); v.me.Host == "" && err == nil {
 		v.me.Host = local.Addr().Unmap().String()
 	}
+	v.me.Announced = settings.Announced(s.Server.Config)
 	return v
 }
 
@@ -86,10 +87,6 @@ func (v *view) find(word []byte) *directory.Member {
 }
 
 func address(m *directory.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
-
-// slotsPort is where a member is a node of a Redis Cluster. One that knows no such port
-// is it at its only one.
-func slotsPort(m *directory.Member) int { return cmp.Or(m.SlotsPort, m.ClientPort) }
 
 // called is what people call a member.
 func called(m *directory.Member) string {
@@ -210,7 +207,10 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 		} else if unreachable(s.Server, m) {
 			flags += ",fail?"
 		}
-		out = fmt.Appendf(out, "%s %s:%d@%d %s - 0 %d %d %s", m.ID, m.Host, slotsPort(m), m.GossipPort, flags, heard, v.epoch(m.Number), link)
+		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, ipOf(s, m), portOf(s, m), m.GossipPort); m.Announced.Hostname != "" {
+			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
+		}
+		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, heard, v.epoch(m.Number), link)
 		for _, sp := range spans {
 			if sp.owner != m.Number {
 				continue
@@ -235,11 +235,7 @@ func clusterSlots(s *session.Session, r *session.LocalCall) {
 		r.Out.Array(3)
 		r.Out.Int(int64(sp.first))
 		r.Out.Int(int64(sp.last))
-		r.Out.Array(4)
-		r.Out.BulkString(m.Host)
-		r.Out.Int(int64(slotsPort(m)))
-		r.Out.BulkString(m.ID)
-		r.Out.Map(0)
+		writeSlotsNode(s, r.Out, m)
 	}
 }
 
@@ -265,25 +261,24 @@ func clusterShards(s *session.Session, r *session.LocalCall) {
 		}
 		r.Out.BulkString("nodes")
 		r.Out.Array(1)
-		writeShardNode(r.Out, m)
+		writeShardNode(s, r.Out, m)
 	}
 }
 
-func writeShardNode(w *reply.Writer, m *directory.Member) {
+func writeShardNode(s *session.Session, w *reply.Writer, m *directory.Member) {
 	health := "online"
 	if m.State == directory.Down {
 		health = "fail"
 	}
-	w.Map(7)
-	w.BulkString("id")
-	w.BulkString(m.ID)
-	w.BulkString("port")
-	w.Int(int64(slotsPort(m)))
-	for _, pair := range [][2]string{{"ip", m.Host}, {"endpoint", m.Host}, {"role", "master"}} {
-		w.BulkString(pair[0])
-		w.BulkString(pair[1])
+	hosts := []string{"ip", ipOf(s, m), "endpoint", endpointOf(s, m)}
+	if m.Announced.Hostname != "" {
+		hosts = append(hosts, "hostname", m.Announced.Hostname)
 	}
-	w.BulkString("replication-offset")
+	w.Map(5 + len(hosts)/2)
+	writeTexts(w, "id", m.ID, "port")
+	w.Int(int64(portOf(s, m)))
+	writeTexts(w, hosts...)
+	writeTexts(w, "role", "master", "replication-offset")
 	w.Int(0)
 	w.BulkString("health")
 	w.BulkString(health)

@@ -115,7 +115,7 @@ var configHelpLines = []string{
 	"RESETSTAT",
 	"    Sets the counters of INFO to zero.",
 	"REWRITE",
-	"    Writes the settings to the configuration file, which no node of Troupe has.",
+	"    Writes the settings that have changed since the start to this node's configuration file.",
 }
 
 func configGet(s *session.Session, r *session.LocalCall) {

@@ -9,8 +9,6 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func configRewrite(_ *session.Session, r *session.LocalCall) { r.Out.Error(errNoConfigFile) }
-
 // configSet gives the catalog what holds for the cluster, and answers when the nodes
 // that can be asked obey it.
 func configSet(s *session.Session, r *session.LocalCall) {

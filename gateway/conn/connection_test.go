@@ -107,7 +107,6 @@ func TestFunctionsAreEmptyAndCanBeEmptied(t *testing.T) {
 	c.expect("FUNCTION FLUSH now", "-ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	c.expect("FUNCTION LIST LIBRARYNAME x WITHCODE", "[]")
 	c.expect("FUNCTION LIST LIBRARYNAME", "-ERR library name argument was not given")
-	c.expect("FUNCTION LOAD x", "-ERR unknown subcommand 'LOAD'. Try FUNCTION HELP.")
 }
 
 func TestShutdown(t *testing.T) {

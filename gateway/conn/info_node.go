@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/gateway/version"
 )
 
@@ -33,7 +34,7 @@ func serverSection(w *report) {
 		"run_id", w.srv.RunID, "tcp_port", w.port.Number,
 		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", up, "uptime_in_days", up/(24*60*60),
 		"hz", ticksPerSecond, "configured_hz", w.srv.Config.Value("hz"),
-		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file", "", "io_threads_active", 0,
+		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file", w.srv.Config.Value(settings.ConfigFile), "io_threads_active", 0,
 	)
 }
 

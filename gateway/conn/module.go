@@ -3,6 +3,7 @@ package conn
 import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 var moduleRow = command.Row{
@@ -17,6 +18,9 @@ var moduleRow = command.Row{
 	Subs: []*command.Row{
 		&moduleHelpRow,
 		&moduleListRow,
+		&moduleLoadRow,
+		&moduleLoadexRow,
+		&moduleUnloadRow,
 	},
 }
 
@@ -44,6 +48,63 @@ var moduleListRow = command.Row{
 	Tips:       []string{"nondeterministic_output_order"},
 	Route:      command.RouteLocal,
 }
+
+var moduleLoadRow = command.Row{
+	Name:       "load",
+	Number:     518,
+	Group:      command.GroupServer,
+	Since:      "4.0.0",
+	Summary:    "Refused: no node can load a module",
+	Complexity: "O(1)",
+	Arity:      -3,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "path", Type: command.ArgString},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+}
+
+var moduleLoadexRow = command.Row{
+	Name:       "loadex",
+	Number:     519,
+	Group:      command.GroupServer,
+	Since:      "7.0.0",
+	Summary:    "Refused: no node can load a module",
+	Complexity: "O(1)",
+	Arity:      -3,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "path", Type: command.ArgString},
+		{Name: "configs", Type: command.ArgBlock, Token: "CONFIG", Optional: true, Multiple: true, MultipleToken: true, Args: []command.Arg{
+			{Name: "name", Type: command.ArgString},
+			{Name: "value", Type: command.ArgString},
+		}},
+		{Name: "args", Type: command.ArgBlock, Token: "ARGS", Optional: true, Multiple: true, Args: []command.Arg{
+			{Name: "arg", Type: command.ArgString},
+		}},
+	},
+}
+
+var moduleUnloadRow = command.Row{
+	Name:       "unload",
+	Number:     520,
+	Group:      command.GroupServer,
+	Since:      "4.0.0",
+	Summary:    "Refused: no module is loaded",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "name", Type: command.ArgString},
+	},
+}
+
+// errNoModules begins as the error of a Redis does whose enable-module-command is no.
+const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, which are made for the inside of " +
+	"redis-server; FUNCTION LOAD takes code in Lua."
 
 var moduleHelpLines = []string{
 	"LIST",

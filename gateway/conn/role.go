@@ -55,7 +55,7 @@ func role(s *session.Session, r *session.LocalCall) {
 	r.Out.Array(len(copies))
 	for _, m := range copies {
 		r.Out.Array(3)
-		r.Out.BulkString(m.Host)
+		r.Out.BulkString(hostOf(s, m))
 		r.Out.BulkString(strconv.Itoa(portOf(s, m)))
 		r.Out.BulkString(strconv.FormatInt(safe, 10))
 	}
@@ -65,14 +65,6 @@ func role(s *session.Session, r *session.LocalCall) {
 func replicas(s *session.Session) []*directory.Member {
 	d := s.Server.Env.Where.Load()
 	return d.InSync(d.Self)
-}
-
-// portOf is where a client of a port finds the same one of another member.
-func portOf(s *session.Session, m *directory.Member) int {
-	if s.Port.Cluster {
-		return slotsPort(m)
-	}
-	return m.ClientPort
 }
 
 // offsets returns how far a node's log is, and how far all replicas have it. Both are 0 if nobody needs the log.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"log/slog"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/netloop"
@@ -79,9 +78,7 @@ func (s *Session) work(in []byte) (consumed int, done bool) {
 			break
 		}
 		if resp.IsCrossProtocol(args[0]) && s.Server.Table.Lookup(args[0]) == nil {
-			// It may be a web page that makes a browser send commands here.
-			slog.Warn("closed a connection that speaks HTTP", "client", s.Conn.Remote)
-			s.Conn.Close()
+			refuseHTTP(s, in)
 			return consumed, true
 		}
 		at = s.Replies.spot()

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/settings/conf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/persist"
@@ -115,6 +116,10 @@ type Config interface {
 	Adopt(pairs []string) error
 	// Value returns the value of a setting that exists.
 	Value(name string) string
+	// Changes returns the settings that have changed since the start, or since the last Rewrite that has succeeded.
+	Changes() []conf.Change
+	// Rewrite calls write with them, one call at a time.
+	Rewrite(write func(changes []conf.Change) error) error
 }
 
 // ConfigPair is one setting.

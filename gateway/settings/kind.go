@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -94,6 +95,43 @@ func (k choice) parse(_ value, text string) (value, string) {
 type words struct{}
 
 func (words) parse(_ value, text string) (value, string) { return value{text: text}, "" }
+
+// fileName is the name of a file, without a folder.
+type fileName struct{}
+
+func (fileName) parse(_ value, text string) (value, string) {
+	if text == "" || strings.ContainsAny(text, `/\`) {
+		return value{}, "can't be a path, just a filename"
+	}
+	return value{text: text}, ""
+}
+
+// hostName is the name or the address of a host, of at most so many bytes, or nothing.
+type hostName struct{ most int }
+
+func (k hostName) parse(_ value, text string) (value, string) {
+	if len(text) > k.most || strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
+		return value{}, fmt.Sprintf("argument must be a name or an address of at most %d characters", k.most)
+	}
+	return value{text: text}, ""
+}
+
+// shutdownWords are options of SHUTDOWN, or "default".
+type shutdownWords struct{}
+
+func (shutdownWords) parse(_ value, text string) (value, string) {
+	known, given := choice{"default", "save", "nosave", "now", "force"}, strings.Split(strings.ToLower(text), " ")
+	for _, word := range given {
+		if _, refused := known.parse(value{}, word); refused != "" {
+			return value{}, refused
+		}
+	}
+	if slices.Contains(given, "save") && slices.Contains(given, "nosave") {
+		return value{}, "shutdown options SAVE and NOSAVE can't be used simultaneously"
+	}
+	options := slices.DeleteFunc(known[1:], func(word string) bool { return !slices.Contains(given, word) })
+	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
+}
 
 // percentiles are any number of them.
 type percentiles struct{}

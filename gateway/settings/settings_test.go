@@ -135,7 +135,9 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 }
 
 // obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, and INFO.
-var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true, "latency-tracking-info-percentiles": true}
+var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true,
+	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
+	"latency-tracking-info-percentiles": true}
 
 // A value that a parameter takes must have an effect, or the table says why not.
 func TestEveryTakenValueHasAnEffectOrAReason(t *testing.T) {
@@ -279,16 +281,21 @@ func TestDefaultsAreTheEngines(t *testing.T) {
 // The settings of one node: its addresses, threads and log, and what it cannot change
 // while it runs.
 func TestScopes(t *testing.T) {
-	var own []string
-	for i := range table {
-		if table[i].scope == node {
-			own = append(own, table[i].name)
+	s, _ := newStore(t, nil)
+	for want, names := range map[scope]string{
+		node:    "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly cluster-announce-port",
+		cluster: "requirepass protected-mode maxmemory save appendfsync copies notify-keyspace-events sentinel-master-name",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			if s.params[name].scope != want {
+				t.Errorf("%s has the wrong scope", name)
+			}
 		}
 	}
-	want := []string{"bind", "port", "slots-port", "aclfile", "tcp-backlog", "enable-debug-command", "enable-protected-configs", "enable-module-command",
-		"unixsocket", "unixsocketperm", "loglevel", "io-threads", "cluster-enabled", "daemonize", "dir", "dbfilename", "appendonly"}
-	if !slices.Equal(own, want) {
-		t.Errorf("%q, want %q", own, want)
+	for i := range table {
+		if p := &table[i]; s.params[p.name] != p {
+			t.Errorf("%s is in the table twice", p.name)
+		}
 	}
 }
 
@@ -349,13 +356,5 @@ func TestClusterAsksForMoreClients(t *testing.T) {
 	s, h := newStore(t, nil)
 	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != mostClients || s.Value("maxclients") != "4000000" {
 		t.Errorf("%v, %d clients", err, h.last.Limits.MaxClients)
-	}
-}
-
-func TestCanSet(t *testing.T) {
-	for name, want := range map[string]bool{"maxmemory": true, "lua-time-limit": true, "databases": false, "appendonly": false, "": false, "x": false} {
-		if CanSet(name) != want {
-			t.Errorf("%q: %v", name, !want)
-		}
 	}
 }

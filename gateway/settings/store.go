@@ -20,6 +20,7 @@ type Store struct {
 	values  map[*parameter]value
 	names   []string // of params, sorted
 	machine Machine
+	file    file
 }
 
 // Machine is what settings are for: a node, on a machine that has limits of its own.
@@ -45,25 +46,16 @@ func New(start map[string]string, m Machine) (*Store, error) {
 		if !given {
 			text = p.start
 		}
-		v, refused := p.kind.parse(value{}, text)
+		v, refused := p.kind.parse(value{text: p.start}, text)
 		if refused != "" {
 			return nil, &StartError{p.name, text, refused}
 		}
 		s.values[p] = v
 	}
+	s.file.values = s.values
 	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool { return s.params[name].internal })
 	m.Apply(s.snapshot())
 	return s, nil
-}
-
-// CanSet tells whether CONFIG SET changes a parameter of this name.
-func CanSet(name string) bool {
-	for i := range table {
-		if p := &table[i]; p.name == name || p.alias == name && name != "" {
-			return !p.immutable && !p.internal && p.only == ""
-		}
-	}
-	return false
 }
 
 // Refusal returns why CONFIG SET would refuse a value for a parameter that there is, "" if it would not.

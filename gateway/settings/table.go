@@ -38,10 +38,11 @@ const (
 // Reasons that several parameters share.
 const (
 	inMemory  = "this version holds data in memory only"
-	noFiles   = "of files that this version does not write"
+	noFiles   = "it is about how Redis writes and reads its files"
 	noReplica = "of replicas, which this version does not have"
 	freesLazy = "values are always freed in small pieces, whatever it says"
 	fixedPort = "the address cannot change while the node runs"
+	databases = "there are always 16 databases"
 	protected = "can't set protected config"
 )
 
@@ -53,13 +54,14 @@ const (
 
 var (
 	anyInt   = integer{min: 0, max: math.MaxInt32}
+	anyPort  = integer{min: 0, max: 65535}
 	anyLong  = integer{min: 0, max: math.MaxInt64}
 	anyBytes = integer{min: 0, max: math.MaxInt64, memory: true}
 )
 
 // table is every parameter there is. Those of a node, its addresses, threads and log,
 // say so; all others are the cluster's.
-var table = []parameter{
+var table = append([]parameter{
 	// Who may connect, and how much each may take.
 	{name: "bind", scope: node, kind: words{}, start: "127.0.0.1", only: fixedPort},
 	{name: "port", scope: node, kind: integer{min: 0, max: 65535}, start: "6379", only: "Unable to listen on this port: " + fixedPort},
@@ -76,31 +78,47 @@ var table = []parameter{
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, start: "10000"},
 	{name: "timeout", kind: anyInt, start: "0"},
 	{name: "tcp-keepalive", kind: anyInt, start: "300"},
-	{name: "tcp-backlog", scope: node, kind: anyInt, start: "511", immutable: true},
 	{name: "client-output-buffer-limit", kind: outputLimits{},
 		start: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"},
 	{name: "client-query-buffer-limit", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, start: "1073741824"},
 	{name: "proto-max-bulk-len", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, start: "536870912"},
 	{name: "enable-debug-command", scope: node, kind: choice{"no", "yes", "local"}, start: "no", immutable: true},
-	{name: "enable-protected-configs", scope: node, kind: choice{"no", "yes", "local"}, start: "no", immutable: true},
-	{name: "enable-module-command", scope: node, kind: choice{"no", "yes", "local"}, start: "no", immutable: true},
 	{name: "unixsocket", scope: node, kind: words{}, immutable: true},
 	{name: "unixsocketperm", scope: node, kind: anyInt, start: "0", immutable: true},
 
 	// The node.
-	{name: "databases", kind: anyInt, start: "16", immutable: true},
+	{name: "databases", kind: integer{min: 1, max: 16}, start: "16", immutable: true, only: databases, kept: databases},
 	{name: "loglevel", scope: node, kind: levelWords(), start: "notice"},
-	{name: "io-threads", scope: node, kind: integer{min: 1, max: math.MaxInt32}, start: "1", immutable: true},
+	{name: "io-threads", scope: node, kind: integer{min: 1, max: 1024}, start: "1", immutable: true},
 	{name: "cluster-enabled", scope: node, kind: toggle{}, start: "no", immutable: true},
 	{name: "replicaof", alias: "slaveof", kind: words{}, immutable: true},
+	{name: ConfigFile, scope: node, kind: words{}, internal: true},
+	{name: SecretsInFiles, scope: node, kind: words{}, internal: true},
 	{name: "daemonize", scope: node, kind: toggle{}, start: "no", immutable: true},
+	{name: "pidfile", scope: node, kind: words{}, immutable: true},
+	{name: "logfile", scope: node, kind: words{}, immutable: true},
+	{name: "log-format", scope: node, kind: choice{"text", "json"}, start: "text", immutable: true},
+	{name: "syslog-enabled", scope: node, kind: toggle{}, start: "no", immutable: true},
+	{name: "syslog-ident", scope: node, kind: words{}, start: "redis", immutable: true},
+	{name: "syslog-facility", scope: node, kind: choice{"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}, start: "local0", immutable: true},
+	{name: "shutdown-on-sigint", kind: shutdownWords{}, start: "default"},
+	{name: "shutdown-on-sigterm", kind: shutdownWords{}, start: "default"},
 	{name: "tracking-table-max-keys", kind: anyLong, start: "1000000"},
 	{name: "busy-reply-threshold", alias: "lua-time-limit", kind: anyLong, start: "5000"},
 	{name: "notify-keyspace-events", kind: events{}},
-	{name: "hz", kind: anyInt, start: "10", only: "the shards' cycle runs 10 times a second"},
 	{name: "dynamic-hz", kind: toggle{}, start: "yes", kept: "the shards' cycle does more work by itself where there is more"},
 	{name: "activerehashing", kind: toggle{}, start: "yes", kept: "tables grow a little with each insertion, never in the background"},
 	{name: "active-expire-effort", kind: integer{min: 1, max: 10}, start: "1", kept: "a hint on how soon expired keys free their memory"},
+
+	// Where clients are told that the node is.
+	{name: "cluster-announce-ip", scope: node, kind: hostName{catalog.MaxText}, only: fixedPort},
+	{name: "cluster-announce-hostname", scope: node, kind: hostName{catalog.MaxHost}, only: fixedPort},
+	{name: "cluster-announce-port", scope: node, kind: anyPort, start: "0", only: fixedPort},
+	{name: "cluster-announce-tls-port", scope: node, kind: anyPort, start: "0", only: fixedPort},
+	{name: "replica-announce-ip", scope: node, kind: hostName{catalog.MaxText}, alias: "slave-announce-ip", only: fixedPort},
+	{name: "replica-announce-port", scope: node, kind: anyPort, start: "0", alias: "slave-announce-port", only: fixedPort},
+	{name: "cluster-preferred-endpoint-type", kind: choice{"ip", "hostname", "unknown-endpoint"}, start: "ip"},
+	{name: "sentinel-master-name", kind: words{}, start: "mymaster"},
 
 	// Encodings.
 	{name: "hash-max-listpack-entries", alias: "hash-max-ziplist-entries", kind: anyLong, start: "512"},
@@ -128,15 +146,16 @@ var table = []parameter{
 	{name: "lazyfree-lazy-server-del", kind: toggle{}, start: "no", kept: freesLazy},
 	{name: "lazyfree-lazy-user-del", kind: toggle{}, start: "no", kept: freesLazy},
 	{name: "lazyfree-lazy-user-flush", kind: toggle{}, start: "no", kept: freesLazy},
-	{name: "activedefrag", kind: toggle{}, start: "no", only: "this version does not defragment memory"},
 
 	// Persistence. KnownDumps has the stamps of files that the cluster has read or written, see dump.File.
 	{name: KnownDumps, kind: words{}, internal: true},
 	{name: LastSave, kind: words{}, internal: true},
 	{name: "save", kind: savePoints{}},
 	{name: "dir", scope: node, kind: words{}, only: protected},
-	{name: "dbfilename", scope: node, kind: words{}, start: "dump.rdb", only: protected},
+	{name: "dbfilename", scope: node, kind: fileName{}, start: "dump.rdb", only: protected},
 	{name: "appendonly", scope: node, kind: toggle{}, start: "no", only: "start the node with --dir, and with --appendonly yes or no"},
+	{name: "appendfilename", scope: node, kind: fileName{}, start: "appendonly.aof", immutable: true}, // where a Redis has left its log
+	{name: "appenddirname", scope: node, kind: fileName{}, start: "appendonlydir", immutable: true},
 	{name: "appendfsync", kind: choice{"everysec", "always", "no"}, start: "everysec"},
 	{name: "no-appendfsync-on-rewrite", kind: toggle{}, start: "no", kept: noFiles},
 	{name: "auto-aof-rewrite-percentage", kind: anyInt, start: "100"},
@@ -146,7 +165,6 @@ var table = []parameter{
 	{name: "aof-rewrite-incremental-fsync", kind: toggle{}, start: "yes", kept: noFiles},
 	{name: "rdb-save-incremental-fsync", kind: toggle{}, start: "yes", kept: noFiles},
 	{name: "rdbcompression", kind: toggle{}, start: "yes"},
-	{name: "rdbchecksum", kind: toggle{}, start: "yes", immutable: true},
 	{name: "stop-writes-on-bgsave-error", kind: toggle{}, start: "yes"},
 	{name: "sanitize-dump-payload", kind: choice{"no", "yes", "clients"}, start: "no", kept: "payloads and files are always checked, whatever it says"},
 
@@ -170,4 +188,4 @@ var table = []parameter{
 	{name: "latency-monitor-threshold", kind: anyLong, start: "0"},
 	{name: "latency-tracking", kind: toggle{}, start: "yes"},
 	{name: "latency-tracking-info-percentiles", kind: percentiles{}, start: "50 99 99.9"},
-}
+}, ignored...)

@@ -16,7 +16,7 @@ const (
 	MaxProposal = 1 << 20
 	// MaxSnapshot bounds a machine's snapshot, which is one message. For a machine with more there are no
 	// snapshots any more, and its log grows, see Status.Oversize.
-	MaxSnapshot = 7 << 19
+	MaxSnapshot = 3712 << 10
 	// MaxMessage bounds one message.
 	MaxMessage = MaxSnapshot + 256<<10
 	// MaxWaiting bounds the proposals, and the reads, that are under way.

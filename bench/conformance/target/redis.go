@@ -28,6 +28,9 @@ func StartRedis(t testing.TB, args ...string) *Server {
 	port := freePort(t)
 	// Its port for other nodes would else be one that nobody has looked at.
 	base := []string{"--port", strconv.Itoa(port), "--cluster-port", strconv.Itoa(freePort(t)), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"}
+	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") { // a file comes first, and says the rest
+		base, args = []string{args[0], "--port", strconv.Itoa(port)}, args[1:]
+	}
 	cmd := exec.Command(bin, append(base, args...)...)
 	cmd.Dir = t.TempDir()
 	return run(t, cmd, port)

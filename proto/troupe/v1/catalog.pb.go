@@ -2518,7 +2518,8 @@ type CatalogMember struct {
 	Past   []uint64 `protobuf:"varint,15,rep,packed,name=past,proto3" json:"past,omitempty"`
 	Turned uint64   `protobuf:"varint,16,opt,name=turned,proto3" json:"turned,omitempty"`
 	// Where it is a node of a Redis Cluster; 0 of members that knew no such port.
-	SlotsPort uint32 `protobuf:"varint,17,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
+	SlotsPort uint32            `protobuf:"varint,17,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
+	Announced *CatalogAnnounced `protobuf:"bytes,55,opt,name=announced,proto3" json:"announced,omitempty"`
 	// The catalog's number for its process.
 	Process uint32 `protobuf:"varint,18,opt,name=process,proto3" json:"process,omitempty"`
 	// The numbers of the commands that it knows, a bit each.
@@ -2688,6 +2689,13 @@ func (x *CatalogMember) GetSlotsPort() uint32 {
 	return 0
 }
 
+func (x *CatalogMember) GetAnnounced() *CatalogAnnounced {
+	if x != nil {
+		return x.Announced
+	}
+	return nil
+}
+
 func (x *CatalogMember) GetProcess() uint32 {
 	if x != nil {
 		return x.Process
@@ -2744,6 +2752,83 @@ func (x *CatalogMember) GetWitness() bool {
 	return false
 }
 
+// CatalogAnnounced is what clients are told in place of a member's own address and ports.
+type CatalogAnnounced struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ip            []byte                 `protobuf:"bytes,1,opt,name=ip,proto3" json:"ip,omitempty"`
+	Hostname      []byte                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	ClientPort    uint32                 `protobuf:"varint,3,opt,name=client_port,json=clientPort,proto3" json:"client_port,omitempty"`
+	SlotsPort     uint32                 `protobuf:"varint,4,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
+	TlsPort       uint32                 `protobuf:"varint,5,opt,name=tls_port,json=tlsPort,proto3" json:"tls_port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogAnnounced) Reset() {
+	*x = CatalogAnnounced{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogAnnounced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogAnnounced) ProtoMessage() {}
+
+func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
+func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *CatalogAnnounced) GetIp() []byte {
+	if x != nil {
+		return x.Ip
+	}
+	return nil
+}
+
+func (x *CatalogAnnounced) GetHostname() []byte {
+	if x != nil {
+		return x.Hostname
+	}
+	return nil
+}
+
+func (x *CatalogAnnounced) GetClientPort() uint32 {
+	if x != nil {
+		return x.ClientPort
+	}
+	return 0
+}
+
+func (x *CatalogAnnounced) GetSlotsPort() uint32 {
+	if x != nil {
+		return x.SlotsPort
+	}
+	return 0
+}
+
+func (x *CatalogAnnounced) GetTlsPort() uint32 {
+	if x != nil {
+		return x.TlsPort
+	}
+	return 0
+}
+
 type CatalogCopy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
@@ -2754,7 +2839,7 @@ type CatalogCopy struct {
 
 func (x *CatalogCopy) Reset() {
 	*x = CatalogCopy{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2851,7 @@ func (x *CatalogCopy) String() string {
 func (*CatalogCopy) ProtoMessage() {}
 
 func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2864,7 @@ func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopy.ProtoReflect.Descriptor instead.
 func (*CatalogCopy) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogCopy) GetMember() uint32 {
@@ -2819,7 +2904,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2916,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2929,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogShard) GetOwner() uint32 {
@@ -2966,7 +3051,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3063,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3076,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3148,7 +3233,7 @@ type CatalogTakeover struct {
 
 func (x *CatalogTakeover) Reset() {
 	*x = CatalogTakeover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3160,7 +3245,7 @@ func (x *CatalogTakeover) String() string {
 func (*CatalogTakeover) ProtoMessage() {}
 
 func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3173,7 +3258,7 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
 func (*CatalogTakeover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogTakeover) GetFrom() uint32 {
@@ -3226,7 +3311,7 @@ type CatalogFormer struct {
 
 func (x *CatalogFormer) Reset() {
 	*x = CatalogFormer{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3323,7 @@ func (x *CatalogFormer) String() string {
 func (*CatalogFormer) ProtoMessage() {}
 
 func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3336,7 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
 func (*CatalogFormer) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogFormer) GetProcess() uint32 {
@@ -3449,7 +3534,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
 	"\fCatalogOwner\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\x9b\x05\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xd6\x05\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -3473,7 +3558,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04past\x18\x0f \x03(\x04R\x04past\x12\x16\n" +
 	"\x06turned\x18\x10 \x01(\x04R\x06turned\x12\x1d\n" +
 	"\n" +
-	"slots_port\x18\x11 \x01(\rR\tslotsPort\x12\x18\n" +
+	"slots_port\x18\x11 \x01(\rR\tslotsPort\x129\n" +
+	"\tannounced\x187 \x01(\v2\x1b.troupe.v1.CatalogAnnouncedR\tannounced\x12\x18\n" +
 	"\aprocess\x18\x12 \x01(\rR\aprocess\x12\x1a\n" +
 	"\bcommands\x18\x13 \x01(\fR\bcommands\x12\x12\n" +
 	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12\x14\n" +
@@ -3481,7 +3567,15 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06copies\x18\x16 \x03(\v2\x16.troupe.v1.CatalogCopyR\x06copies\x12\x16\n" +
 	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12\x18\n" +
 	"\aresting\x18\x18 \x01(\bR\aresting\x12\x18\n" +
-	"\awitness\x18\x19 \x01(\bR\awitness\"?\n" +
+	"\awitness\x18\x19 \x01(\bR\awitness\"\x99\x01\n" +
+	"\x10CatalogAnnounced\x12\x0e\n" +
+	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
+	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
+	"\vclient_port\x18\x03 \x01(\rR\n" +
+	"clientPort\x12\x1d\n" +
+	"\n" +
+	"slots_port\x18\x04 \x01(\rR\tslotsPort\x12\x19\n" +
+	"\btls_port\x18\x05 \x01(\rR\atlsPort\"?\n" +
 	"\vCatalogCopy\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\rR\aprocess\"\x96\x02\n" +
@@ -3549,7 +3643,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),        // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),    // 1: troupe.v1.CatalogBootstrap
@@ -3586,11 +3680,12 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogKeys)(nil),         // 32: troupe.v1.CatalogKeys
 	(*CatalogOwner)(nil),        // 33: troupe.v1.CatalogOwner
 	(*CatalogMember)(nil),       // 34: troupe.v1.CatalogMember
-	(*CatalogCopy)(nil),         // 35: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),        // 36: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),     // 37: troupe.v1.CatalogSnapshot
-	(*CatalogTakeover)(nil),     // 38: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),       // 39: troupe.v1.CatalogFormer
+	(*CatalogAnnounced)(nil),    // 35: troupe.v1.CatalogAnnounced
+	(*CatalogCopy)(nil),         // 36: troupe.v1.CatalogCopy
+	(*CatalogShard)(nil),        // 37: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),     // 38: troupe.v1.CatalogSnapshot
+	(*CatalogTakeover)(nil),     // 39: troupe.v1.CatalogTakeover
+	(*CatalogFormer)(nil),       // 40: troupe.v1.CatalogFormer
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -3648,18 +3743,19 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	24, // 52: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
 	24, // 53: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
 	4,  // 54: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
-	35, // 55: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	34, // 56: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	36, // 57: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	16, // 58: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 59: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	39, // 60: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	38, // 61: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	35, // 55: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	36, // 56: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
+	34, // 57: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	37, // 58: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	16, // 59: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 60: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	40, // 61: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
+	39, // 62: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -3700,7 +3796,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

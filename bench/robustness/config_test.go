@@ -1,0 +1,196 @@
+package robustness
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/settings/conf"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+// asFileSays keeps launch from overruling the save points of a file.
+var asFileSays = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
+
+func putFile(t *testing.T, dir, name, text string) (path string) {
+	t.Helper()
+	path = filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func textOfFile(path string) string {
+	text, _ := os.ReadFile(path) // none is empty
+	return string(text)
+}
+
+func settingsOf(t *testing.T, c *wire.Conn) map[string]string {
+	t.Helper()
+	v, err := c.Do(limit, "CONFIG", "GET", "*")
+	if err != nil || len(v.Elems) == 0 {
+		t.Fatal(v.Format(), err)
+	}
+	all := map[string]string{}
+	for pair := range slices.Chunk(v.Elems, 2) {
+		all[string(pair[0].Text)] = string(pair[1].Text)
+	}
+	return all
+}
+
+// inForceOrNamed checks that each directive of a file has the value that Redis has, or that the node has said why not.
+func inForceOrNamed(t *testing.T, path, said string, ours, theirs map[string]string, but ...string) {
+	t.Helper()
+	directives, err := conf.Read(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range directives {
+		if ours[d.Name] != theirs[d.Name] && !strings.Contains(said, d.Where()+": ") && !slices.Contains(but, d.Name) {
+			t.Errorf("%s: %s is %q, and %q in Redis", d.Where(), d.Name, ours[d.Name], theirs[d.Name])
+		}
+	}
+}
+
+// TestDebiansConfig: the file starts a node in the background, unchanged. Flags keep it out of the machine's folders and ports.
+func TestDebiansConfig(t *testing.T) {
+	t.Parallel()
+	path := cmp.Or(os.Getenv("TROUPE_DEBIAN_CONF"), "/etc/redis/redis.conf")
+	if textOfFile(path) == "" && os.Getenv("TROUPE_DEBIAN_CONF") == "" {
+		t.Skip("TROUPE_DEBIAN_CONF names no copy of Debian's redis.conf")
+	}
+	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
+	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port, "--bind", "127.0.0.1"}
+	log, pidfile := filepath.Join(dir, "node.log"), filepath.Join(dir, "pid")
+	if p := launch(t, asFileSays, args...); p.exitCode(t) != 0 {
+		t.Fatal(p.stdout.String(), p.stderr.String())
+	}
+	eventually(t, "the start", func() bool { return strings.Contains(textOfFile(log), "Stop:") })
+	pid, err := strconv.Atoi(strings.TrimSpace(textOfFile(pidfile)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	daemon, _ := os.FindProcess(pid) // it never fails here
+	defer daemon.Kill()
+	if p := launch(t, asFileSays, args...); p.exitCode(t) != 1 || textOfFile(pidfile) != fmt.Sprintln(pid) {
+		t.Errorf("a second start says %s", p.stdout.String())
+	}
+	// redis-server opens the file's own log before it reads its flags, so it gets a copy without the machine's paths.
+	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(textOfFile(path))
+	redis, c := target.StartRedis(t, putFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
+	inForceOrNamed(t, path, textOfFile(log), settingsOf(t, c), settingsOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize", "bind")
+
+	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // as logrotate may do
+		t.Fatal(err)
+	}
+	do(t, c, "EVAL", "redis.log(redis.LOG_WARNING, 'rotated') redis.call('SET', 'k', 1)", "0")
+	if err := daemon.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the end", func() bool { return textOfFile(pidfile) == "" })
+	if text := textOfFile(log); !strings.Contains(text, "rotated") || !strings.Contains(text, "Saved 1 key") {
+		t.Errorf("its log:\n%s", text)
+	}
+}
+
+// TestEveryDirective gives each parameter of a live redis-server another value, and lets that write its file. A node reads the
+// file as Redis does. Then it is the other way round.
+func TestEveryDirective(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	putFile(t, dir, "1.more", "  client-output-buffer-limit pubsub 1mb 1k 5\nshutdown-on-sigint force nosave\n")
+	putFile(t, dir, "2.more", "dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
+	path := putFile(t, dir, "redis.conf", "# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
+	first := target.StartRedis(t, path)
+	c := dial(t, first.Addr)
+	for name, value := range settingsOf(t, c) {
+		other := map[string]string{"yes": "no", "no": "yes"}[value]
+		if n, err := strconv.Atoi(value); err == nil {
+			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
+		}
+		if other != "" && !strings.HasPrefix(name, "tls-") && !slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients", "watchdog-period"}, name) {
+			do(t, c, "CONFIG", "SET", name, other) // it refuses some
+		}
+	}
+	do(t, c, "CONFIG", "REWRITE")
+	first.Kill()
+
+	p := launch(t, asFileSays, path, "--port", "0")
+	c = dial(t, p.addr(t))
+	ours, theirs := settingsOf(t, c), settingsOf(t, dial(t, target.StartRedis(t, path).Addr))
+	inForceOrNamed(t, path, p.stdout.String(), ours, theirs, "port")
+	for name := range theirs {
+		if _, ok := ours[name]; !ok && !strings.HasPrefix(name, "tls-") && !strings.HasPrefix(name, "master") {
+			t.Errorf("CONFIG GET does not have %s", name)
+		}
+	}
+
+	do(t, c, "ACL", "SETUSER", "app", "on", ">pw", "~a'b", "+get", "(~c +set)")
+	do(t, c, "CONFIG", "SET", "save", "5000 6", "lua-time-limit", "77", "client-output-buffer-limit", "normal 1gb 0 0", "notify-keyspace-events", "")
+	if got := do(t, c, "CONFIG", "REWRITE"); got != "+OK" || !strings.HasPrefix(textOfFile(path), "# kept\n") {
+		t.Fatalf("%s\n%s", got, textOfFile(path))
+	}
+	next := launch(t, asFileSays, path, "--port", "0")
+	for _, addr := range []string{next.addr(t), target.StartRedis(t, path).Addr} {
+		other := dial(t, addr)
+		inForceOrNamed(t, path, next.stdout.String(), settingsOf(t, c), settingsOf(t, other), "port")
+		if got, want := do(t, other, "ACL", "GETUSER", "app"), do(t, c, "ACL", "GETUSER", "app"); got != want {
+			t.Errorf("users %s, want %s", got, want)
+		}
+	}
+}
+
+func TestConfigThatStopsTheStart(t *testing.T) {
+	t.Parallel()
+	for line, says := range map[string]string{
+		"loadmodule x.so":            "cannot run Redis modules",
+		`rename-command FLUSHALL ""`: "-flushall",
+		"requirepas secret":          "the closest one is requirepass",
+		"requirepass a # b":          "give one value",
+		"databases 32":               "between 1 and 16",
+		"maxmemory much":             "such as 2gb",
+		"requirepass-file /dev/null": "is empty",
+		"logfile /dev/null/log":      "not a directory",
+	} {
+		expectRefusal(t, nil, []string{putFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", says)
+	}
+}
+
+// TestServiceSettings: who overrules whom, a secret from a file, a log in JSON, and what a signal does.
+func TestServiceSettings(t *testing.T) {
+	t.Parallel()
+	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
+	path := putFile(t, dir, "a.conf", fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
+		"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port, putFile(t, dir, "secret", "s3cret\n")))
+	p := launch(t, []string{"TROUPE_SLOWLOG_MAX_LEN=200", "TROUPE_BUSY_REPLY_THRESHOLD=200"}, "node", path, "--lua-time-limit", "300")
+	eventually(t, "the start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
+	c := dial(t, "127.0.0.1:"+port)
+	do(t, c, "AUTH", "s3cret")
+	if s := settingsOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+s["requirepass"] != "10020030010s3cret" {
+		t.Errorf("its settings: %v", s)
+	}
+	do(t, c, "CONFIG", "SET", "requirepass", "s3cret2")
+	do(t, c, "CONFIG", "REWRITE")
+	signal(t, p, syscall.SIGINT)
+	if p.exitCode(t) != 0 || textOfFile(filepath.Join(dir, "dump.rdb")) == "" {
+		t.Error("it has not saved")
+	}
+	said := p.stdout.String() + p.stderr.String()
+	for line := range strings.Lines(said) {
+		if !json.Valid([]byte(line)) {
+			t.Errorf("no JSON: %s", line)
+		}
+	}
+	if all := said + textOfFile(path); strings.Contains(all, "s3cret") || !strings.Contains(said, "a.conf:4: hz has no effect") {
+		t.Errorf("its log and its file:\n%s", all)
+	}
+}

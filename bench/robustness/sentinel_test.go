@@ -1,0 +1,64 @@
+package robustness
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// TestSentinelClients: clients that are made for Sentinel find a node, and another one when that is killed.
+func TestSentinelClients(t *testing.T) {
+	t.Parallel()
+	c, ctx := copied(t, 3), testContext(t)
+	for _, script := range []string{"sentinel.py", "sentinel.js"} {
+		t.Run(script, func(t *testing.T) { run(t, script, c.nodes[1].addr()) })
+	}
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "any", SentinelAddrs: []string{c.nodes[0].addr()}, ReadTimeout: limit})
+	defer client.Close()
+	eventually(t, "a write", func() bool { return client.Set(ctx, "k", "v", 0).Err() == nil })
+	c.inSync(c.nodes...)
+	c.nodes[0].kill()
+	eventually(t, "the key, from a node that the client was not given", func() bool { return client.Get(ctx, "k").Val() == "v" })
+}
+
+// TestAnnouncedAddresses: each node tells clients what the others announce.
+func TestAnnouncedAddresses(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, "--cluster-announce-ip", "192.0.2.1", "--cluster-announce-hostname", "db.example",
+		"--cluster-announce-port", "7001", "--replica-announce-port", "7002")
+	plain, slots := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].slotsAddr())
+	expect := func(got, want string) {
+		t.Helper()
+		if got = strings.Join(strings.Fields(got), " "); !strings.Contains(got, want) || strings.Contains(got, "127.0.0.") {
+			t.Errorf("%s, want %s for all nodes", got, want)
+		}
+	}
+	expect(do(t, slots, "CLUSTER", "SLOTS"), `"192.0.2.1" :7001`)
+	expect(do(t, slots, "CLUSTER", "NODES"), " 192.0.2.1:7001@")
+	expect(do(t, plain, "SENTINEL", "SENTINELS", "any"), `"ip" "192.0.2.1" "port" "7002"`)
+	do(t, plain, "CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname")
+	expect(do(t, slots, "CLUSTER", "SLOTS"), `"db.example" :7001`)
+	expect(do(t, slots, "CLUSTER", "SHARDS"), `"endpoint" "db.example"`)
+}
+
+func TestBrowserAtTheClientsPort(t *testing.T) {
+	t.Parallel()
+	page := fmt.Sprint(freePorts(t, 1)[0])
+	req, err := http.NewRequestWithContext(testContext(t), "GET", "http://"+startNode(t, "--console-port", page).Addr, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Accept", "text/html,*/*")
+	answer, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if text, err := io.ReadAll(answer.Body); !strings.Contains(string(text), "http://127.0.0.1:"+page) {
+		t.Errorf("it shows %q, %v", text, err)
+	}
+}

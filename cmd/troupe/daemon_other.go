@@ -1,0 +1,15 @@
+//go:build !unix
+
+package main
+
+import (
+	"errors"
+	"log/slog"
+	"os/exec"
+
+	"github.com/troupedb/troupe/gateway"
+)
+
+func detach(*exec.Cmd) {}
+
+func openSyslog(*gateway.Config) (slog.Handler, error) { return nil, errors.ErrUnsupported }

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway"
+)
+
+// openLog gives the node its logger. What it says to people goes to a log file too; with JSON it goes to the log only.
+func openLog(cmd *cobra.Command, cfg *gateway.Config, child bool) error {
+	out, file := cmd.ErrOrStderr(), logFile(cfg.Settings["logfile"])
+	if file != "" {
+		f, err := file.open()
+		if err != nil {
+			return fmt.Errorf("--logfile: %w", err)
+		}
+		if err := cmp.Or(debug.SetCrashOutput(f, debug.CrashOptions{}), f.Close()); err != nil {
+			return fmt.Errorf("--logfile: %w", err)
+		}
+		out = file
+	}
+	handler, json := terminal.LogHandler(out, cfg.Level, child), strings.EqualFold(cfg.Settings["log-format"], "json")
+	if json {
+		handler = slog.NewJSONHandler(out, &slog.HandlerOptions{Level: cfg.Level})
+	}
+	if file != "" {
+		cmd.SetOut(io.MultiWriter(logLines{handler}, cmd.OutOrStdout()))
+	} else if json {
+		cmd.SetOut(logLines{handler})
+	}
+	if strings.EqualFold(cfg.Settings["syslog-enabled"], "yes") {
+		if system, err := openSyslog(cfg); err != nil { // Redis runs without one too
+			slog.New(handler).Warn("syslog-enabled has no effect: the system's log does not answer", "error", err)
+		} else {
+			handler = slog.NewMultiHandler(handler, system)
+		}
+	}
+	cfg.Logger = slog.New(handler)
+	return nil
+}
+
+// logFile is the name of a file that is opened for each write, as Redis's is. So logrotate needs no signal.
+type logFile string
+
+func (l logFile) open() (*os.File, error) {
+	return os.OpenFile(string(l), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o640)
+}
+
+func (l logFile) Write(b []byte) (int, error) {
+	f, err := l.open()
+	if err != nil {
+		return os.Stderr.Write(b)
+	}
+	n, err := f.Write(b)
+	return n, cmp.Or(err, f.Close())
+}
+
+// logLines logs each line that is written to it, whatever the level of the log is.
+type logLines struct{ slog.Handler }
+
+func (l logLines) Write(b []byte) (int, error) {
+	for line := range strings.Lines(string(b)) {
+		if err := l.Handle(context.Background(), slog.NewRecord(time.Now(), slog.LevelInfo, strings.TrimSpace(line), 0)); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}

@@ -1,0 +1,30 @@
+package catalog
+
+import (
+	"math"
+
+	"github.com/troupedb/troupe/actors/directory"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// levelOfAnnounced is the first Level at which a member can announce other addresses.
+const levelOfAnnounced = 4
+
+// encodeAnnounced returns nil if nothing is announced.
+func encodeAnnounced(a directory.Announced) *troupev1.CatalogAnnounced {
+	if a == (directory.Announced{}) {
+		return nil
+	}
+	return &troupev1.CatalogAnnounced{
+		Ip: []byte(a.IP), Hostname: []byte(a.Hostname),
+		ClientPort: uint32(a.ClientPort), SlotsPort: uint32(a.SlotsPort), TlsPort: uint32(a.TLSPort),
+	}
+}
+
+func decodeAnnounced(e *troupev1.CatalogAnnounced) (a directory.Announced, ok bool) {
+	a = directory.Announced{
+		IP: string(e.GetIp()), Hostname: string(e.GetHostname()),
+		ClientPort: uint16(e.GetClientPort()), SlotsPort: uint16(e.GetSlotsPort()), TLSPort: uint16(e.GetTlsPort()),
+	}
+	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost && max(e.GetClientPort(), e.GetSlotsPort(), e.GetTlsPort()) <= math.MaxUint16
+}

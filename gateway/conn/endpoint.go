@@ -1,0 +1,70 @@
+package conn
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Where a client is told that a member is.
+
+// portOf is where a client of a port finds the same one of a member. A member that knows no port for a Redis Cluster is
+// a node of one at its only port.
+func portOf(s *session.Session, m *directory.Member) int {
+	if s.Port.Cluster {
+		return cmp.Or(int(m.Announced.SlotsPort), m.SlotsPort, m.ClientPort)
+	}
+	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
+}
+
+// ipOf returns a member's address. Nodes that know each other by a loopback address are on the machine that the client has come to.
+func ipOf(s *session.Session, m *directory.Member) string {
+	own, _ := netip.ParseAddr(m.Host) // a name is no loopback address
+	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && own.IsLoopback() && !local.Addr().IsLoopback() {
+		return cmp.Or(m.Announced.IP, local.Addr().Unmap().String())
+	}
+	return cmp.Or(m.Announced.IP, m.Host)
+}
+
+func endpointType(s *session.Session) string {
+	return s.Server.Config.Value("cluster-preferred-endpoint-type")
+}
+
+// hostOf returns a member's name if it has one and names are preferred, else its address.
+func hostOf(s *session.Session, m *directory.Member) string {
+	if m.Announced.Hostname != "" && endpointType(s) == "hostname" {
+		return m.Announced.Hostname
+	}
+	return ipOf(s, m)
+}
+
+// endpointOf is hostOf for clients of a Redis Cluster. "" tells them to use the host that they have asked.
+func endpointOf(s *session.Session, m *directory.Member) string {
+	if endpointType(s) == "unknown-endpoint" {
+		return ""
+	}
+	return hostOf(s, m)
+}
+
+// writeSlotsNode writes a member for CLUSTER SLOTS: its endpoint, port and identity, and its other addresses.
+func writeSlotsNode(s *session.Session, w *reply.Writer, m *directory.Member) {
+	endpoint := endpointOf(s, m)
+	if w.Array(4); endpoint == "" {
+		w.Null()
+	} else {
+		w.BulkString(endpoint)
+	}
+	w.Int(int64(portOf(s, m)))
+	w.BulkString(m.ID)
+	var others []string
+	for _, pair := range [][]string{{"ip", ipOf(s, m)}, {"hostname", m.Announced.Hostname}} {
+		if pair[1] != "" && pair[1] != endpoint {
+			others = append(others, pair...)
+		}
+	}
+	w.Map(len(others) / 2)
+	writeTexts(w, others...)
+}
