@@ -15,7 +15,8 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		prepared bool
-	}{{"it is to commit", true}, {"it is to abort", false}} {
+		knows    bool // one has committed before both are out of reach
+	}{{"it is to commit", true, false}, {"it is to abort", false, false}, {"one has committed", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
 			r, p := newPeerRig(t)
 			d := *r.node.Env.Where.Load()
@@ -29,7 +30,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				runs = append(runs, p.sent()...)
 			}
 			p.mu.Lock()
-			p.cut, p.suspected = true, true
+			p.cut, p.suspected = true, !c.knows
 			p.mu.Unlock()
 			if c.prepared {
 				for i, run := range runs {
@@ -40,12 +41,21 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				}
 				<-done
 			}
+			if c.knows {
+				r.sagas.Take(&engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
+				p.mu.Lock()
+				p.suspected = true
+				p.mu.Unlock()
+			}
 			now, first := time.Now().UnixMilli(), r.node.Env.Eras.Now()
 			for end := time.Now().Add(patience); r.node.Env.Eras.Now() < first+10; now += beatMillis {
 				if r.sagas.Tick(now); time.Now().After(end) {
 					t.Fatalf("the era is still %d", r.node.Env.Eras.Now())
 				}
 				time.Sleep(time.Millisecond / 4)
+			}
+			if eras := &r.node.Env.Eras; c.prepared && !eras.Early(3, eras.Now()) {
+				t.Error("a node may hear of a later era before it is told to keep the outcome")
 			}
 			if r.sagas.Live() == 0 {
 				t.Error("the saga has ended")

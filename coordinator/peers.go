@@ -54,7 +54,7 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process,
 		return n.participants.take(o)
 	case m.State == directory.Down:
 		return away(where, to, o, engine.AnswerDown)
-	case d != nil && d.Order(to, o), n.peers.Order(to, o):
+	case !n.env.Eras.Early(p, o.Era) && (d != nil && d.Order(to, o) || n.peers.Order(to, o)):
 	case n.peers.Suspected(to), n.base.Now()-o.Now > reachPatience:
 		return away(where, to, o, engine.AnswerUnreachable)
 	}

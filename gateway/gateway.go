@@ -268,6 +268,7 @@ func (g *Gateway) open(cfg *Config) error {
 	if g.member != nil {
 		startPartners(g, cfg)
 		g.member.run()
+		g.storage.power.recall()
 		g.shutdown.joined(g.member)
 		return cfg.Users.reconcile(g)
 	}

@@ -214,7 +214,7 @@ func (m *member) run() {
 	g.Server.Cluster = m
 	defer m.compare()
 	m.Run(cluster.Hooks{
-		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves,
+		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, Mark: g.storage.power.marks.Answer,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
 			pairs = append(settings.OfUsers(acl.Stored{}), pairs...) // the node's own users do not hold where the cluster has none
@@ -248,7 +248,7 @@ func (m *member) loads() (loads []catalog.ShardLoad) {
 	return loads
 }
 
-// moves says how far the shards are that this node moves to others.
+// moves says how far the shards are that this node moves or copies to others.
 func (m *member) moves() (all []cluster.Move) {
 	now := time.Now().UnixMilli()
 	for _, v := range m.g.Moves() {
@@ -256,7 +256,7 @@ func (m *member) moves() (all []cluster.Move) {
 			Shard: v.Shard, ID: v.ID, Phase: v.Phase, Age: now - v.Started, Keys: v.KeysSent, Bytes: v.Bytes, KeysLeft: v.KeysLeft,
 		})
 	}
-	return all
+	return append(all, m.g.storage.partners.Fills()...)
 }
 
 // Status implements session.Cluster. What members say of themselves the catalog's
@@ -299,6 +299,11 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 		st.Nodes[i].Keys = keysOf(st, st.Nodes[i].Number)
 	}
 	for _, v := range r.Moves {
+		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
+			if n := st.Node(st.Shards[v.Shard].Owner); n != nil && len(n.FilledAt) > 0 {
+				n.FilledUntil = max(n.FilledUntil, now+v.Age*v.KeysLeft/v.Keys)
+			}
+		}
 		for i := range st.Moves {
 			if to := &st.Moves[i]; to.ID == v.ID {
 				to.Phase, to.Started = v.Phase, now-v.Age

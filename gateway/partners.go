@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -55,11 +56,21 @@ func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []direc
 }
 
 // Copying implements session.Copying.
-func (m *member) Copying() session.CopyStats { return m.g.storage.partners.Stats() }
+func (m *member) Copying() session.CopyStats {
+	st := m.g.storage.partners.Stats()
+	st.Marked = len(cluster.Marks{Of: m.Cluster}.Last().Positions) > 0
+	return st
+}
+
+// Peek implements session.Copying.
+func (m *member) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
+	return m.g.storage.partners.Peek(shard, f)
+}
 
 // startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
 func startPartners(g *Gateway, cfg *Config) {
 	g.storage.partners = partner.New(partner.Options{
+		Disk:    g.storage.power.join(g),
 		Catalog: g.member, Log: g.storage.log, Where: g.Node.Env.Where, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
 			return peer.DialLog(ctx, g.streams, m)

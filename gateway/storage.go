@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -39,20 +38,28 @@ type storage struct {
 	// partners have copies of the shards, and this node has copies of theirs; nil: it is in no cluster.
 	partners *partner.Partners
 
-	ctx       context.Context // of checkpoints
-	rewriting atomic.Bool     // they are being made, or will be at once
-	cancel    context.CancelFunc
-	done      sync.WaitGroup
+	checkpoints
 
 	mu    sync.Mutex
 	found *persist.Restored // what the last process has left, as far as no shard has taken it
 	past  *coordinator.Past
 	lock  *disk.OS
+	power power
+}
+
+// checkpoints are those that are being made.
+type checkpoints struct {
+	ctx       context.Context
+	rewriting atomic.Bool // of all shards; or they will be at once
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
 }
 
 const (
 	// dataDir is the folder in a node's --dir with the data of its shards.
 	dataDir = "data"
+	// copiesDir is that with its copies of other nodes' shards.
+	copiesDir = "copies"
 	// setAsideDir begins the name that dataDir gets when the cluster has given up the data.
 	setAsideDir = "data-given-up-"
 )
@@ -103,11 +110,20 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 		return fmt.Errorf("--dir %s: %w", s.dir, err)
 	}
 	s.lock = fs
-	store, found, err := persist.Open(persist.Options{
-		FS: fs, Log: s.log, Makers: shard.Makers(), Logger: s.logger,
-		Outcomes: outcomes, Full: full, Policy: policies[s.settings.Load().Sync],
+	s.power.begin(s)
+	s.power.options = persist.Options{
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, Outlast: s.power.marks.Outlast, Parted: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("reading its data from the disk: %d MB", done>>20)) },
-	})
+	}
+	return s.read()
+}
+
+// read reads the node's data, and starts to write.
+func (s *storage) read() error {
+	o, origins := s.power.options, partner.Origins{Dir: filepath.Join(s.dir, copiesDir), Logger: s.logger}
+	defer origins.Close()
+	o.FS, o.Policy, o.Former = s.lock, s.power.policy(), origins.Former
+	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
 		return fmt.Errorf("the data in %s: %w. If there is no better copy, `troupe repair --dir %s` saves what can be saved", filepath.Join(s.dir, dataDir), err, s.dir)
@@ -190,9 +206,7 @@ func (s *storage) SetAside() (where string, err error) {
 	if err != nil {
 		return "", errors.Join(err, fs.Close())
 	}
-	for _, d := range s.found.Shards {
-		d.KS.Close()
-	}
+	s.found.Close()
 	s.found = &persist.Restored{ID: id}
 	s.past, err = coordinator.NewPast(0, &s.found.State)
 	err = errors.Join(err, s.lock.Close())
@@ -243,30 +257,6 @@ func (s *storage) checkpoint(shards []*shard.Handle, load func() uint64) {
 	}
 }
 
-// openFor is how long a shard may take to open that this node has taken over.
-const openFor = 5 * time.Second
-
-// secure brings the data of shards to the disk that this node has taken over with a copy since before: the log has their changes only.
-func (s *storage) secure(before, d *directory.Directory, all []*shard.Handle, load func() uint64) {
-	var taken []*shard.Handle
-	for i, a := range d.Assignments {
-		if s.store != nil && a.Owner == d.Self && a.Taken != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
-			taken = append(taken, all[i])
-		}
-	}
-	if len(taken) == 0 {
-		return
-	}
-	s.done.Go(func() {
-		for end := time.Now().Add(openFor); slices.ContainsFunc(taken, func(h *shard.Handle) bool { return h.Owner() != 0 }) && time.Now().Before(end) && s.ctx.Err() == nil; {
-			time.Sleep(time.Millisecond)
-		}
-		if err := persist.Secure(s.ctx, s.store, taken, load); err != nil && s.ctx.Err() == nil {
-			s.logger.Error("shards that this node has taken over are not on its disk yet", "error", err)
-		}
-	})
-}
-
 // rewrite makes checkpoints of the shards, so that the log before them is not needed any more, unless that is under way.
 func (s *storage) rewrite(shards []*shard.Handle, load func() uint64) bool {
 	if s.store == nil {
@@ -286,6 +276,8 @@ func (s *storage) rewrite(shards []*shard.Handle, load func() uint64) bool {
 
 // status tells of the log on the disk.
 func (s *storage) status() (st session.LogStatus) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.store != nil {
 		st = session.LogStatus{On: true, Full: s.store.Full(), Bytes: s.store.Bytes(), Stats: s.store.Stats()}
 		st.Running = s.rewriting.Load() // who has asked for it sees it from then on
@@ -304,7 +296,7 @@ func (s *storage) stop() {
 // close ends the storage, after the shards.
 func (s *storage) close() {
 	if s.store != nil {
-		if err := s.store.Close(); err != nil {
+		if err := s.power.close(); err != nil {
 			s.logger.Error("the end of the log could not be written to the disk", "error", err)
 		}
 	}

@@ -65,7 +65,7 @@ func (g *Gateway) serveStreams(cfg *Config) error {
 func (g *Gateway) Follow(d *directory.Directory) {
 	before := g.Node.Env.Where.Load()
 	if g.Node.Follow(d) {
-		g.storage.secure(before, d, g.Node.Env.Shards, g.Server.Stats.Commands.Load)
+		g.storage.power.follow(before, d)
 		g.hub.Follow(d)
 		g.Server.Copies.Follow(d)
 		g.streams.Update(d)

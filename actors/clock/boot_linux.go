@@ -8,6 +8,9 @@ import (
 // Boot names this start of the machine, "": the system does not tell. All containers of a
 // machine have the same one.
 func Boot() string {
+	if name := os.Getenv("TROUPE_TEST_BOOT"); name != "" { // for tests of a loss of power
+		return name
+	}
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""

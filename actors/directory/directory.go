@@ -104,6 +104,10 @@ type Standing struct {
 	// Resting: its process is ending or has ended, and another one comes soon, with the same disk. So others keep its place.
 	Resting bool
 	Since   int64 // Unix milliseconds
+	// StoredAt is the member whose disk has all of the log of this one's process, though the process that got it has ended; 0: none.
+	StoredAt Number
+	// Rewind is the position at which the log of its process is to be cut off, as the cluster has lost its power; 0: nowhere.
+	Rewind uint64
 }
 
 // Abilities are what a member's process can do.
@@ -141,6 +145,8 @@ type Assignment struct {
 	// Bare tells that copies of the owner's log may lack the shard's data. It is true after the owner has taken it over,
 	// until they were given it.
 	Bare bool
+	// Holders are the copies that have a Bare shard all the same, and zero values.
+	Holders [MaxCopies - 1]Process
 	// Home is the member that has lent the shard for the time of its rest, 0: none has.
 	Home Number
 }
@@ -148,6 +154,9 @@ type Assignment struct {
 // HandedOver tells whether the owner has the shard from another one that has stopped to serve it, and whose log it had a copy
 // of. Taken is that one's process then, which may run.
 func (a *Assignment) HandedOver() bool { return a.Taken != 0 && a.Since == a.Epoch }
+
+// In tells whether the shard is in the copy of its owner's log that a process has.
+func (a *Assignment) In(copy Process) bool { return !a.Bare || slices.Contains(a.Holders[:], copy) }
 
 // Kept is what a disk has of a shard.
 type Kept struct {
@@ -187,6 +196,8 @@ type Directory struct {
 	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies, and 1 as long
 	// as a member's version knows no copies.
 	Copies int
+	// Level is what the versions of all members know, see catalog.Level.
+	Level uint32
 	// Takeovers are the last ones, the latest last.
 	Takeovers []Takeover
 	// Leader is the member that leads the catalog's group, 0: not known.
@@ -213,6 +224,8 @@ type Former struct {
 	As Process
 	// Log is the process whose log the member has its promises from, as it has taken that over; 0: from its own disk.
 	Log Process
+	// Rewind is as in Standing.
+	Rewind uint64
 }
 
 // Member returns the member with this number, nil if there is none.
@@ -294,11 +307,12 @@ func (d *Directory) Survives(n Number) bool { return len(d.InSync(n)) > 0 }
 // InSync returns the other members that have all of a member's data, and are up.
 func (d *Directory) InSync(n Number) (all []*Member) {
 	m := d.Member(n)
-	if m == nil || m.Copies[0].Member == 0 || slices.ContainsFunc(d.Assignments, func(a Assignment) bool { return a.Owner == n && a.Bare }) {
+	if m == nil || m.Copies[0].Member == 0 {
 		return nil
 	}
 	for _, c := range m.Copies {
-		if by := d.Member(c.Member); by != nil && by.Process == c.Process && by.State != Down {
+		lacks := func(a Assignment) bool { return a.Owner == n && !a.In(c.Process) }
+		if by := d.Member(c.Member); by != nil && by.Process == c.Process && by.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
 			all = append(all, by)
 		}
 	}
@@ -323,6 +337,14 @@ func (d *Directory) Gone(p Process) bool {
 	const half = (MaxProcess + 1) / 2 // numbers are used again, but not soon
 	since := (p - d.LastProcess) & MaxProcess
 	return d.Of(p) == nil && (since == 0 || since >= half)
+}
+
+// Layout returns a number that grows whenever a shard gets another owner, or its owner another process.
+func (d *Directory) Layout() (sum uint64) {
+	for i := range d.Assignments {
+		sum += d.Assignments[i].Epoch
+	}
+	return sum
 }
 
 // Me returns this node as a member, nil before it is one.

@@ -18,6 +18,7 @@ var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
 // An entry whose row does not differ fails the test, so the list cannot outlive its reasons.
 var allowedInfoDifferences = map[string]string{
 	"client|no-touch":  "of Redis 7.2",
+	"waitaof":          "of Redis 7.2",
 	"client|setinfo":   "of Redis 7.2",
 	"sentinel":         "of Redis Sentinel",
 	"troupe":           "Troupe's own",

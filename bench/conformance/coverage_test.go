@@ -16,6 +16,7 @@ var uncovered = map[string]string{
 	"sentinel":         "a redis-server does not have it; its test is bench/robustness/sentinel_test.go",
 	"shutdown":         "it ends the server; its tests are beside its handler",
 	"client|no-touch":  "of Redis 7.2; its test is gateway/no_touch_test.go",
+	"waitaof":          "of Redis 7.2; its tests are in bench/robustness",
 	"client|setinfo":   "of Redis 7.2; its tests are beside its handler",
 	"troupe|drain":     "Troupe's own; its tests are beside its handler",
 	"troupe|figures":   "Troupe's own; its tests are beside its handler",

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -33,7 +34,7 @@ func TestVersions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	old, next := c.nodes[0], c.nodes[1]
-	next.next = true
+	next.build = target.BuildNext
 	c.start(old, next)
 	c.settle(old, next)
 	there, here := c.keyOf(old, "there"), c.keyOf(next, "here")
@@ -78,7 +79,7 @@ func TestVersions(t *testing.T) {
 	next.order("NEXTMSET", here, "w")
 
 	old.terminate()
-	old.next = true
+	old.build = target.BuildNext
 	old.start()
 	old.awaitStart()
 	c.settle(old, next)

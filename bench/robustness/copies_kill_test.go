@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -14,9 +15,9 @@ import (
 var kills = flag.Int("kills", 4, "how many nodes TestCopiesOutliveKills kills, one after the other")
 
 // keptTwice starts a cluster of so many nodes that has so many keys, each with a copy, on disk.
-func keptTwice(t *testing.T, nodes, keys int) *cluster {
+func keptTwice(t *testing.T, nodes, keys int, flags ...string) *cluster {
 	t.Helper()
-	c := newCluster(t, nodes, "--copies", "2")
+	c := newCluster(t, nodes, append([]string{"--copies", "2"}, flags...)...)
 	for _, n := range c.nodes {
 		n.dir = t.TempDir()
 	}
@@ -51,8 +52,9 @@ func copied(t *testing.T, nodes int) *cluster {
 // acknowledged, no transaction is torn, and no key is refused.
 func TestCopiesOutliveKills(t *testing.T) {
 	t.Parallel()
-	c := copied(t, 3)
+	c := keptTwice(t, 3, 0)
 	l := newAccount(t, c)
+	defer l.report()
 	for range *kills {
 		l.begin()
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
@@ -64,6 +66,44 @@ func TestCopiesOutliveKills(t *testing.T) {
 		l.end()
 		c.settle(c.nodes...)
 		c.inSync(c.nodes...)
+		l.check()
+	}
+}
+
+var doubles = flag.Int("doubles", 1, "how often TestHeirDies kills two nodes")
+
+// TestHeirDies: with three copies a node is killed under load, and then the one that takes over from it: the first time as soon as it
+// has, later up to three seconds after the first. Nothing is lost.
+func TestHeirDies(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 5, "--copies", "3")
+	l := newAccount(t, c)
+	defer l.report()
+	for round := range *doubles {
+		c.inSync(c.nodes...)
+		st, ring := c.nodes[0].view(), slices.Clone(c.nodes)
+		slices.SortFunc(ring, func(a, b *node) int { return int(memberOf(st, a.name).Number) - int(memberOf(st, b.name).Number) })
+		at := rand.IntN(len(ring))
+		ring = slices.Concat(ring[at:], ring[:at])
+		key := c.keyOf(ring[0], "taken")
+		ring[2].order("SET", key, "before")
+		l.begin()
+		time.Sleep(warmUp)
+		ring[0].kill()
+		if round%2 == 0 {
+			c.awaitServed(ring[1], key)
+		} else {
+			time.Sleep(rand.N(3 * time.Second))
+		}
+		ring[1].kill()
+		c.awaitServed(ring[2], key)
+		if got := ring[2].order("EXISTS", key); got != "1" {
+			t.Fatal("a key of the first node is lost")
+		}
+		c.start(ring[:2]...)
+		l.end()
+		c.settle(c.nodes...)
+		c.served()
 		l.check()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -77,15 +78,26 @@ func (c *cluster) probe(nodes ...*node) (end func() time.Duration) {
 	}
 }
 
+// filled returns how many shards the processes of these nodes have copied to partners.
+func filled(t *testing.T, nodes ...*node) (shards int) {
+	for _, n := range nodes {
+		count, _ := strconv.Atoi(infoField(t, n.addr(), "sync_full"))
+		shards += count
+	}
+	return shards
+}
+
 // TestRollingRestart: the nodes of a cluster with copies are stopped under load, one after the other, and started again. No client
-// gets an error, and nothing is lost. What a node had when it ended is copied to it again, which the counters show.
+// gets an error, and nothing is lost. No shard is copied.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := keptTwice(t, 3, 10000)
 	tr := trafficOf(t, 5, 2, (*node).anywhere, repeated, c.nodes...)
 	time.Sleep(warmUp)
+	var copies []int
 	for i := range *restarts {
 		n := c.nodes[i%len(c.nodes)]
+		before := filled(t, c.nodes...) - filled(t, n)
 		began, end := time.Now(), c.probe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.terminate()
 		t.Logf("%s has ended after %v; the longest wait was %v", n.name, time.Since(began), end())
@@ -95,9 +107,10 @@ func TestRollingRestart(t *testing.T) {
 		c.settle(c.nodes...)
 		c.inSync(c.nodes...)
 		t.Logf("%s is back after %v; the longest wait was %v", n.name, time.Since(began), end())
-		for _, n := range c.nodes {
-			t.Logf("%s: %s full, %s partial, %s lapsed", n.name, infoField(t, n.addr(), "sync_full"), infoField(t, n.addr(), "sync_partial_ok"), infoField(t, n.addr(), "sync_partial_err"))
-		}
+		copies = append(copies, filled(t, c.nodes...)-before)
+	}
+	if t.Logf("shards that were copied: %v", copies); slices.Min(copies) > 0 { // on a busy machine a link may come too late
+		t.Error("each restart has copied shards")
 	}
 	tr.verify(c.nodes[0])
 }

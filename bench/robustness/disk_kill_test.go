@@ -171,3 +171,12 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 		l.check()
 	}
 }
+
+// report logs how much was written.
+func (l *account) report() {
+	sure, unsure := 0, 0
+	for _, w := range l.writers {
+		sure, unsure = sure+w.counted+len(w.sure), unsure+w.unsure+len(w.appended)-len(w.sure)
+	}
+	l.t.Logf("%d increments and pushes were acknowledged; the outcome of %d was unknown", sure, unsure)
+}

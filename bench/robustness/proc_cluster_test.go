@@ -57,13 +57,13 @@ type node struct {
 	actor   int
 	stream  int
 	dir     string
-	founds  bool            // a cluster, with the others that do
-	pass    string          // that it is started with, "": the cluster's
-	noPass  bool            // it is started without one
-	next    bool            // it is of a later version
-	witness bool            // it keeps no keys
-	wrap    func(*exec.Cmd) // changes how the process is started
-	started func(n *node)   // is called once it runs
+	founds  bool                   // a cluster, with the others that do
+	pass    string                 // that it is started with, "": the cluster's
+	noPass  bool                   // it is started without one
+	build   func() (string, error) // returns the program of another version, nil: it is of this one
+	witness bool                   // it keeps no keys
+	wrap    func(*exec.Cmd)        // changes how the process is started
+	started func(n *node)          // is called once it runs
 }
 
 // TestMain runs more tests at a time than there are processors: tests of clusters
@@ -151,8 +151,8 @@ func (n *node) args() []string {
 func (n *node) start() {
 	n.c.t.Helper()
 	build := target.Build
-	if n.next {
-		build = target.BuildNext
+	if n.build != nil {
+		build = n.build
 	}
 	bin, err := build()
 	if err != nil {

@@ -102,8 +102,8 @@ func forgetCommand(node *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Remove a node that is down, and give up the data that only it had",
-		Long: "Removes a node that is down. The shards that it had open on the others, empty: it says how many keys are lost\n" +
-			"and asks before that. A node that is up is not forgotten but drained.",
+		Long: "Removes a node that is down. The shards that it had open on the others: from a copy on one of their disks, else\n" +
+			"empty. Then it says how many keys are lost and asks before that.\nA node that is up is not forgotten but drained.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
@@ -125,7 +125,9 @@ func forget(c *cobra.Command, node *remote, word string, sure *confirmation) err
 		words[2] = n.ID // which stays its own, whatever else changes
 	}
 	given := "It had no keys."
-	if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
+	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
+		given = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
+	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
 		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
 		if n.OnDisk {
 			warning = "Node %s is down with %s and %s that are on its disk only: start it again, and they are there.\n" +

@@ -92,8 +92,15 @@ func copiesAt(st *session.ClusterStatus, n *session.NodeStatus) string {
 	for _, at := range n.CopiedBy {
 		names = append(names, nameOf(st, at))
 	}
+	until := ""
+	if n.FilledUntil != 0 {
+		until = " until about " + time.UnixMilli(n.FilledUntil).Format(time.TimeOnly)
+	}
 	for _, at := range n.FilledAt {
-		names = append(names, nameOf(st, at)+" (under way)")
+		names = append(names, nameOf(st, at)+" (under way"+until+")")
+	}
+	if n.StoredAt != 0 && n.State == directory.Down.String() {
+		names = append(names, nameOf(st, n.StoredAt)+" (on its disk)")
 	}
 	return strings.Join(names, ", ")
 }

@@ -20,6 +20,7 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	r := s.change(e)
 	if r.Changed {
 		s.epoch++
+		pruneHolders(s)
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch
 	return r
@@ -82,6 +83,10 @@ func (s *State) change(e *Entry) Result {
 		return rest(s, c.Rest)
 	case *troupev1.CatalogEntry_HandOver:
 		return handOver(s, c.HandOver)
+	case *troupev1.CatalogEntry_Mark:
+		return setMark(s, c.Mark)
+	case *troupev1.CatalogEntry_Rewind:
+		return rewind(s, c.Rewind)
 	}
 	return refuse(Malformed)
 }

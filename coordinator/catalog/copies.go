@@ -9,7 +9,7 @@ import (
 )
 
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
-// level, 2 those of rests, 3 knows witnesses, and 4 functions and users. Versions from before are of level 0, and know none.
+// level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. Versions from before are of level 0, and know none.
 const Level = 4
 
 // levelOfWitnesses is the first one at which a member can be a witness.
@@ -76,19 +76,20 @@ func (s *State) Copies() int {
 }
 
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
-// there is none for which fit is true, which may be nil. Members that do not leave come first. whole tells that nothing
-// would be lost.
+// there is none for which fit is true, which may be nil. whole tells that nothing would be lost. Such members come first, then those
+// that do not leave, then those whose own copies have m's log too.
 func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
+	var best []int
 	for _, c := range m.Copies {
 		by := s.ByNumber(c.Member)
 		if by == nil || by.Process != c.Process || by.State == directory.Down || fit != nil && !fit(by) {
 			continue
 		}
-		if heir == nil || heir.Leaving && !by.Leaving {
-			heir = by
+		if cost := drawbacks(s, m, by); heir == nil || slices.Compare(cost, best) < 0 {
+			heir, best = by, cost
 		}
 	}
-	return heir, !slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == m.Number && p.Bare })
+	return heir, heir != nil && lacks(s, m, heir) == 0
 }
 
 // copyAdd takes a copy into those of its owner that may take over.
@@ -109,7 +110,7 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	case owner == by || by.State == directory.Down || by.Witness:
 		return refuse(UnfitTarget)
 	case owner.Copied(&by.Member):
-		return same()
+		return Result{Changed: hold(s, owner, by.Process, s.have(owner, e.GetShards()))}
 	case free < 0:
 		return refuse(TooManyCopies)
 	}
@@ -124,6 +125,7 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	}
 	owner.Copies[free] = directory.Copy{Member: by.Number, Process: by.Process}
 	owner.copied = s.applied
+	hold(s, owner, by.Process, has)
 	return changed()
 }
 
@@ -149,11 +151,13 @@ func (s *State) copyDrop(e *troupev1.CatalogCopyDrop) Result {
 		return refuse(OldVersion)
 	case e.GetCopied() != owner.copied:
 		return refuse(StaleEpoch)
+	case owner.Rewind != 0: // what it has done since the mark must not be acknowledged
+		return refuse(RewindFirst)
 	}
 	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
 		owner.dropCopies(by.Number)
 	}
-	owner.copied = s.applied
+	owner.copied, owner.StoredAt = s.applied, 0
 	return changed()
 }
 
@@ -162,6 +166,9 @@ func (m *Member) copiedAtAll() bool { return m.Copies[0].Member != 0 }
 
 // dropCopies removes the copy that a member has.
 func (m *Member) dropCopies(by directory.Number) {
+	if m.StoredAt == by {
+		m.StoredAt = 0
+	}
 	left := slices.DeleteFunc(slices.Clone(m.Copies[:]), func(c directory.Copy) bool { return c.Member == by || c.Member == 0 })
 	m.Copies = [len(m.Copies)]directory.Copy{}
 	copy(m.Copies[:], left)
@@ -197,7 +204,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		return refuse(refused)
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case heir.State == directory.Down || !dead.Copied(&heir.Member):
+	case heir.State == directory.Down || !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number:
 		return refuse(UnfitTarget)
 	}
 	s.count(dead.Number, e.GetKeys())
@@ -216,7 +223,9 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 			p.Home = 0
 		}
 		p.Epoch++
-		if p.Taken = dead.Process; p.Bare {
+		if p.Taken = dead.Process; p.In(heir.Process) {
+			p.Holders = shared(s, p, dead, heir)
+		} else {
 			p.empty(e.GetAt())
 		}
 		p.Bare = true // also if it is empty, which copies of the heir's log do not know yet
@@ -228,16 +237,16 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 	return changed()
 }
 
-// heirFirst returns the member that has to take over from m's last process before the next one joins, which has kept this on
-// its disk; nil: there is none for which fit is true, or shards would be lost with that which the disk has.
-func (s *State) heirFirst(m *Member, kept []*troupev1.CatalogKept, fit func(*Member) bool) *Member {
+// heirFirst returns the member that has to take over from m's last process before the next one joins by e;
+// nil: there is none for which fit is true, or shards would be lost with that which the disk has.
+func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
 	heir, whole := s.Heir(m, fit)
 	if heir == nil || whole {
 		return heir
 	}
-	has := isIn(s.shards, kept)
+	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && p.Bare && !has[i] {
+		if p := &s.shards[i]; p.Owner == m.Number && !p.In(heir.Process) && !has[i] && !unopened(s, e, p) {
 			return heir
 		}
 	}
@@ -253,14 +262,16 @@ func (s *State) Before(e *Entry, v View) *Entry {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
-	heir := s.heirFirst(m, join.GetKept(), v.fresh)
+	heir := s.heirFirst(m, join, v.fresh)
 	if forget != nil {
-		heir, _ = s.Heir(m, v.fresh)
+		heir = lastHeir(s, m, v.fresh)
 	}
 	switch {
 	case heir != nil:
 		return v.takeOver(s, m, heir, ended)
-	case ended && m.State != directory.Down && s.heirFirst(m, join.GetKept(), nil) != nil:
+	case torn(s, m, join) && allDown(s):
+		return newRewind(s)
+	case ended && m.State != directory.Down && s.heirFirst(m, join, nil) != nil:
 		// If all processes have ended, each member would wait for the process that another one had.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
@@ -274,11 +285,13 @@ func (s *State) end(m *Member) {
 		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
 	}
 	m.Copies, m.copied = [len(m.Copies)]directory.Copy{}, s.applied
+	m.StoredAt, m.Rewind = 0, 0
 	s.dropCopies(m.Number)
 }
 
-// Deposed tells whether another member has taken over from a process, and its own member has no process since.
+// Deposed tells whether another member has taken over from a process, and its own member has no process since; or
+// whether the cluster has gone back to a mark while the process did not answer.
 func (s *State) Deposed(id string, incarnation uint64) bool {
 	m := s.ByID(id)
-	return m != nil && m.Incarnation == 0 && slices.Contains(m.past, incarnation)
+	return m != nil && (m.Incarnation == 0 && slices.Contains(m.past, incarnation) || m.Incarnation == incarnation && m.Rewind != 0)
 }

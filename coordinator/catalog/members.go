@@ -126,7 +126,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if m.Incarnation == 0 && len(e.GetKept()) > 0 {
 		return refuse(GivenUp)
 	}
-	first := s.heirFirst(m, e.GetKept(), nil)
+	first := s.heirFirst(m, e, nil)
 	if first == nil && m.Disk != 0 && m.Disk != now.Disk && s.Owned(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
@@ -136,6 +136,9 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if first != nil {
 		return refuse(HeirFirst)
 	}
+	if m.Rewind != 0 && m.Disk == now.Disk && e.GetRewound() != m.Rewind {
+		return Result{Refused: RewindFirst, Move: m.Rewind}
+	}
 	if now.Witness && s.Owned(m.Number) > 0 {
 		return refuse(HasShards)
 	}
@@ -143,9 +146,13 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		keepLent(s, m.Number)
 	}
 	s.count(m.Number, e.GetKeys())
-	s.lose(m.Number, e.GetKept(), now.Since)
+	s.lose(m.Number, e, now.Since)
 	s.ended(m, now.Disk != 0 && now.Disk == m.Disk)
+	owners := stored(s, m, e)
 	s.end(m)
+	for _, o := range owners {
+		o.StoredAt = m.Number
+	}
 	now.Process, now.past, now.copied = s.nextProcess(), m.past, m.copied
 	*m = now
 	return Result{Changed: true, Number: m.Number}
@@ -172,9 +179,9 @@ func isIn(shards []shard, kept []*troupev1.CatalogKept) map[int]bool {
 }
 
 // lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
-// what it has kept, and moves from and to it end.
-func (s *State) lose(n directory.Number, kept []*troupev1.CatalogKept, at int64) {
-	has := isIn(s.shards, kept)
+// what it joins with, and moves from and to it end. e is nil if it does not come back.
+func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
+	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
 		p := &s.shards[i]
 		if p.To == n || p.Owner == n {
@@ -183,7 +190,11 @@ func (s *State) lose(n directory.Number, kept []*troupev1.CatalogKept, at int64)
 		if p.Owner != n {
 			continue
 		}
-		p.Epoch++
+		again := !has[i] && unopened(s, e, p)
+		if p.Epoch++; again { // its next process takes the shard over, from the copy on its disk
+			p.Bare = true
+			continue
+		}
 		if p.Taken, p.Bare = 0, false; !has[i] {
 			p.empty(at)
 		}
@@ -193,6 +204,7 @@ func (s *State) lose(n directory.Number, kept []*troupev1.CatalogKept, at int64)
 // empty makes a shard begin anew under its epoch.
 func (p *shard) empty(at int64) {
 	p.Since, p.Brought, p.Taken, p.Bare, p.Home = p.Epoch, 0, 0, false, 0
+	p.Holders = holders{}
 	p.lose(at)
 }
 
@@ -231,6 +243,8 @@ func (s *State) up(e *troupev1.CatalogUp) Result {
 		return refuse(StaleTerm)
 	case m.State != directory.Down:
 		return same()
+	case m.Rewind != 0:
+		return refuse(RewindFirst)
 	case e.GetTurned() != m.turned:
 		return refuse(StaleEpoch)
 	}

@@ -53,6 +53,7 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	to := s.ByNumber(p.To)
 	// The target's log has all of the data, but a copy that was added meanwhile may lack the beginning.
 	p.Taken, p.Home, p.Bare = 0, 0, to.copiedAtAll() && to.copied > p.MoveID
+	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID
 	p.Owner, p.To, p.MoveID = p.To, 0, 0

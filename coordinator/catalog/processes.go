@@ -16,6 +16,7 @@ type processes struct {
 	former []directory.Former
 	// takeovers are the last ones. Directories share the list, too.
 	takeovers []directory.Takeover
+	mark      Mark // the last one in their logs
 }
 
 // tookOver notes a takeover.
@@ -39,7 +40,7 @@ func (p *processes) ended(m *Member, kept bool) {
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
 func (p *processes) inherit(m *Member, heir directory.Number) {
-	former := append(slices.Clone(p.former), directory.Former{Process: m.Process, Member: m.Number})
+	former := append(slices.Clone(p.former), directory.Former{Process: m.Process, Member: m.Number, Rewind: m.Rewind})
 	for i := range former {
 		if f := &former[i]; f.Member == m.Number {
 			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.Process), m.Process
@@ -65,6 +66,9 @@ func (p *processes) isFormer(n directory.Process) bool {
 
 func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 	e.Process = uint32(p.process)
+	if p.mark.Number != 0 {
+		e.Mark = p.mark.encode()
+	}
 	for _, t := range p.takeovers {
 		e.Takeovers = append(e.Takeovers, &troupev1.CatalogTakeover{
 			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.Silent, Shards: uint32(t.Shards),
@@ -72,14 +76,15 @@ func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, f := range p.former {
 		e.Former = append(e.Former, &troupev1.CatalogFormer{
-			Process: uint32(f.Process), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log),
+			Process: uint32(f.Process), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.Rewind,
 		})
 	}
 }
 
 // restore reads what encode has written; false: it makes no sense.
 func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
-	if e.GetProcess() > directory.MaxProcess || len(e.GetFormer()) > MaxFormer {
+	var ok bool
+	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxProcess || len(e.GetFormer()) > MaxFormer {
 		return false
 	}
 	p.process = directory.Process(e.GetProcess())
@@ -97,7 +102,7 @@ func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
 		}
 		p.former = append(p.former, directory.Former{
 			Process: directory.Process(f.GetProcess()), Member: directory.Number(f.GetMember()),
-			As: directory.Process(f.GetAs()), Log: directory.Process(f.GetLog()),
+			As: directory.Process(f.GetAs()), Log: directory.Process(f.GetLog()), Rewind: f.GetRewind(),
 		})
 	}
 	return true

@@ -3,7 +3,7 @@ package catalog
 import "github.com/troupedb/troupe/actors/directory"
 
 // Recover makes this the state of a new cluster, with this identity, that has only the members that are here.
-// The others are forgotten, and their shards open empty on those that stay. It is for a replica that has lost
+// The others are forgotten, and their shards go to those that stay: with their data where these have copies, else empty. It is for a replica that has lost
 // its quorum for good. It is no entry of the log: the other members of the new cluster get the state as a
 // snapshot.
 func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int64) error {
@@ -59,6 +59,11 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 	s.applied = max(s.applied, s.epoch)
 	for _, id := range gone {
 		m := s.ByID(id)
+		if heir := lastHeir(s, m, nil); heir != nil {
+			if r := s.Apply(s.applied+1, NewTakeOver(m, heir, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
+				return r.Refused
+			}
+		}
 		e, err := s.NewForget(id, loads.Keys(s, m.Number), at)
 		if err != nil {
 			return err
@@ -70,12 +75,13 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 	return nil
 }
 
-// Missing returns how many shards the members have that are not here, and how many keys these had. known is
+// Missing returns how many shards the members have that are not here, nor their copies, and how many keys these had. known is
 // false if that was not reported for all of them.
 func (s *State) Missing(here func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
 	known = true
 	for i := range s.members {
-		if m := &s.members[i]; !here(m) {
+		m := &s.members[i]
+		if _, whole := s.Heir(m, here); !here(m) && !whole {
 			told := loads.Keys(s, m.Number)
 			shards += s.Owned(m.Number)
 			known = known && len(told) == s.Owned(m.Number)

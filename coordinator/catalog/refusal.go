@@ -43,6 +43,8 @@ const (
 	ShardMissing
 	CopyNeeded
 	HasShards
+	RewindFirst
+	OthersUnheard
 )
 
 var refusals = [...]string{
@@ -82,6 +84,8 @@ var refusals = [...]string{
 	ShardMissing:     "the copy does not have a shard that others have",
 	CopyNeeded:       "the owner reaches nobody, and its copy is up: that takes over",
 	HasShards:        "the member has shards, which a witness does not keep: drain it first",
+	RewindFirst:      "the cluster has lost its power, and the member's log must be cut off at the last mark",
+	OthersUnheard:    "it is not known yet whether the other members have lost their power too",
 }
 
 func (r Refusal) Error() string {
@@ -102,7 +106,7 @@ type Result struct {
 	Refused Refusal
 	// Number is the number of a member that has joined.
 	Number directory.Number
-	// Move is the identity of a move that has begun.
+	// Move is the identity of a move that has begun. With RewindFirst it is the position at which the log is to end.
 	Move uint64
 }
 

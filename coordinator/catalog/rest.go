@@ -93,7 +93,7 @@ func handOver(s *State, e *troupev1.CatalogHandOver) Result {
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Owner, p.To, p.MoveID, p.Home = to.Number, 0, 0, 0
+		p.Owner, p.To, p.MoveID, p.Home, p.Holders = to.Number, 0, 0, 0, holders{}
 		p.Since, p.Brought, p.Taken, p.Bare = p.Epoch, s.applied, owner.Process, true
 		if e.GetLent() {
 			p.Home = owner.Number

@@ -25,7 +25,7 @@ func (s *State) Snapshot() []byte {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
 			Owner: uint32(p.Owner), Epoch: p.Epoch, To: uint32(p.To), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.Since, Brought: p.Brought,
-			Taken: uint32(p.Taken), Bare: p.Bare, Home: uint32(p.Home),
+			Taken: uint32(p.Taken), Bare: p.Bare, Home: uint32(p.Home), Holders: encodeHolders(p.Holders),
 		})
 	}
 	for _, v := range s.settings {
@@ -46,6 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
 		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind,
 	}
 	for _, c := range m.Copies {
 		if c != (directory.Copy{}) {
@@ -76,12 +77,13 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || v.GetNumber() > MaxMembers || v.GetProcess() > directory.MaxProcess {
+		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxProcess {
 			return errors.New("restore catalog: a member makes no sense")
 		}
 		m.Number, m.Leaving, m.Resting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
 		m.turned, m.Process, m.copied = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
+		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
 		if !m.restoreCopies(v.GetCopies()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
@@ -120,14 +122,35 @@ func (m *Member) restoreCopies(copies []*troupev1.CatalogCopy) bool {
 
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
-		if v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxProcess {
+		held, ok := decodeHolders(v.GetHolders())
+		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxProcess {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
 			Owner: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
-			Taken: directory.Process(v.GetTaken()), Bare: v.GetBare(), Home: directory.Number(v.GetHome()),
+			Taken: directory.Process(v.GetTaken()), Bare: v.GetBare(), Home: directory.Number(v.GetHome()), Holders: held,
 		}})
 	}
 	return nil
+}
+
+func encodeHolders(all holders) (e []uint32) {
+	if all == (holders{}) {
+		return nil
+	}
+	for _, p := range all {
+		e = append(e, uint32(p))
+	}
+	return e
+}
+
+func decodeHolders(e []uint32) (all holders, ok bool) {
+	for i, p := range e {
+		if i >= len(all) || p > directory.MaxProcess {
+			return all, false
+		}
+		all[i] = directory.Process(p)
+	}
+	return all, true
 }

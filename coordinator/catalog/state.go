@@ -93,7 +93,7 @@ func (s *State) Directory(slots *directory.Slots, self string, leader uint64, vo
 	}
 	d := &directory.Directory{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastProcess: s.process, Former: s.former, Takeovers: s.takeovers,
-		Copies:  s.Copies(),
+		Copies: s.Copies(), Level: s.level,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}
 	for i := range s.members {

@@ -77,13 +77,15 @@ var errCopyOver = errors.New("the copy's process is over")
 func agree(ctx context.Context, c *Cluster, at directory.Copy, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
-		err := errProcessOver
+		err, over := errProcessOver, false
 		c.store.with(func(s *catalog.State) {
 			me, by := s.ByID(c.id.ID), s.ByNumber(at.Member)
 			switch {
 			case me == nil || me.Incarnation != c.incarnation:
 			case by == nil || by.Process != at.Process || by.Incarnation == 0:
-				err = errCopyOver
+				if err = errCopyOver; me.StoredAt != 0 { // a copy on a disk counts until it is dropped
+					e, err, over = catalog.NewCopyDrop(me, catalog.Process{}, false), nil, true
+				}
 			default:
 				e, err = entry(me, catalog.Process{ID: by.ID, Incarnation: by.Incarnation}), nil
 			}
@@ -92,6 +94,9 @@ func agree(ctx context.Context, c *Cluster, at directory.Copy, entry func(me *ca
 			return err
 		}
 		r, err := c.Propose(ctx, e)
+		if err == nil && over {
+			return errCopyOver
+		}
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
 		}
@@ -132,7 +137,10 @@ func judged(c *Cluster, e *catalog.Entry) (first *catalog.Entry, refused catalog
 		c.reports.Lock()
 		defer c.reports.Unlock()
 		v := view(c, &replica.Status{})
-		if first = s.Before(e, v); first != nil {
+		if first = s.Before(e, v); first.GetRewind() == nil && catalog.Unheard(s, e, v) {
+			refused = catalog.OthersUnheard
+		}
+		if first != nil || refused != catalog.Accepted {
 			return
 		}
 		drop := e.GetCopyDrop()

@@ -105,6 +105,20 @@ func (f *follower) expelled(d *directory.Directory) bool {
 // diskMissing says what to do if this node has other data than its member, or none.
 func diskMissing(c *Cluster) error {
 	return fmt.Errorf("--dir %s does not have the data of this node's %d shards any more: put it back there. If it is lost for good, "+
-		"say `troupe cluster forget %s` to another node and start this one again; if there is no other node, give it another --dir",
+		"say `troupe cluster forget %s` to another node, so that a copy takes over if there is one, and start this one again; "+
+		"if there is no other node, give it another --dir",
 		c.o.Dir, c.Owned(), c.o.Name)
+}
+
+var errRewind = errors.New("the cluster has lost its power, and this node's data cannot go back to the last moment that all disks have")
+
+// joined returns the error of an entry by which this node joins. With catalog.RewindFirst it has cut off its log, and may ask again.
+func joined(c *Cluster, r catalog.Result) error {
+	if r.Refused == catalog.RewindFirst && c.o.Disk != nil && c.hooks.Load() == nil {
+		c.o.Logger.Warn("the cluster has lost its power: all nodes go back to the last moment that all disks have, so that no transaction is half there")
+		if err := c.o.Disk.Rewind(r.Move); err != nil {
+			return fmt.Errorf("%w: %w", errRewind, err)
+		}
+	}
+	return r.Err()
 }

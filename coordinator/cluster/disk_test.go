@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/disk"
 )
 
 // memory is a Disk that knows the epochs of shards, and outlives nodes.
@@ -44,6 +45,10 @@ func (m *memory) SetAside() (string, error) {
 	m.id, m.kept = newRaftID(), map[int]directory.Kept{}
 	return fmt.Sprint("aside-", m.aside), nil
 }
+
+func (m *memory) Restart() catalog.Restart { return catalog.Restart{} }
+
+func (m *memory) Rewind(uint64) error { return errors.ErrUnsupported }
 
 // follow notes which shards the node has, as their engines do.
 func (m *memory) follow(d *directory.Directory) {

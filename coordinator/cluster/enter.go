@@ -100,6 +100,12 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 					return err
 				}
 				continue
+			case errors.Is(err, errRewind):
+				return err
+			case errors.Is(err, catalog.RewindFirst):
+				continue
+			case errors.Is(err, catalog.OthersUnheard):
+				news = "this machine was started anew: waiting to see whether the other nodes have ended too"
 			case errors.Is(err, catalog.DiskMissing):
 				return diskMissing(c)
 			case errors.Is(err, catalog.MayServe):
@@ -149,8 +155,11 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 	join := catalog.NewJoin(c.me(), c.had, at, settings...)
 	join.GetJoin().Ended = c.lastEnded()
 	catalog.Keep(join, kept(c))
+	if c.o.Disk != nil {
+		c.o.Disk.Restart().AddTo(join)
+	}
 	if r, err := c.proposeOnce(ctx, join); err == nil {
-		return r.Err()
+		return joined(c, r)
 	}
 	last := errNobody
 	members := c.membership.Members()
@@ -166,7 +175,7 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 		c.joining.Store(&now)
 		r, err := c.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
 		if err == nil {
-			return r.Err()
+			return joined(c, r)
 		}
 		last = err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/marks"
 )
 
 // follower calls the hooks when the catalog has changed.
@@ -32,6 +33,7 @@ func (c *Cluster) Run(h Hooks) {
 	c.hooks.Store(&h)
 	c.extend()
 	c.done.Go(f.run)
+	c.done.Go(func() { marks.Lead(c.ctx, Marks{c}, c.o.Logger) })
 	if c.o.Witness {
 		c.done.Go(func() { attend(c, h.Deposed) })
 	}

@@ -23,6 +23,7 @@ const (
 	kindSurvey                              // a request: how long this replica's log is
 	kindRecover                             // a request: to recover the cluster
 	kindAsks                                // a request: whether the sender is a member
+	kindMark                                // a request of the leader: a marks.Request
 )
 
 // kindBelongs is a request of a node whose cluster was recovered without its knowledge.

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/marks"
 )
 
 // Options are the options of Start.
@@ -63,6 +64,10 @@ type Disk interface {
 	// SetAside moves everything out of the way, as the cluster has given it up, and returns where to. From then on
 	// the disk is another one, which is empty. It is called before the node has shards.
 	SetAside() (where string, err error)
+	// Restart returns what the disk knows of the end of the last process.
+	Restart() catalog.Restart
+	// Rewind gives up what the log has after a position. It is called before the node has shards.
+	Rewind(position uint64) error
 }
 
 // Founding is what a cluster has that this node founds.
@@ -107,6 +112,8 @@ type Hooks struct {
 	// Farewell is called when a node that leaves has no shards any more, before its membership ends. It should
 	// wait for the end of the node's sagas.
 	Farewell func()
+	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
+	Mark func(context.Context, marks.Request) (marks.Answer, error)
 }
 
 // complete replaces nil by functions that do nothing.

@@ -109,7 +109,7 @@ func (c *Cluster) decided(ctx context.Context, _ transport.From, payload []byte)
 	}
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
-		*troupev1.CatalogEntry_TakeOver, *troupev1.CatalogEntry_Raise:
+		*troupev1.CatalogEntry_TakeOver, *troupev1.CatalogEntry_Raise, *troupev1.CatalogEntry_Rewind:
 		return nil, errMessage // only the leader itself may propose it
 	}
 	if join := e.GetJoin(); join != nil {

@@ -159,12 +159,18 @@ func (c *Cluster) recovered(ctx context.Context, _ transport.From, _ []byte) ([]
 
 // refound makes this node the first voter of a new group, which goes on from this node's catalog.
 func (c *Cluster) refound() error {
-	missing := c.Missing()
+	missing, restart := c.Missing(), catalog.Restart{}
+	if c.o.Disk != nil && c.hooks.Load() == nil {
+		restart = c.o.Disk.Restart()
+	}
 	r, err := c.raft().Refound(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()
-			err = s.Recover(newID(), c.here, &c.reports.loads, time.Now().UnixMilli())
+			next := catalog.Restarted(s, c.id.ID, restart)
+			if err = next.Recover(newID(), c.here, &c.reports.loads, time.Now().UnixMilli()); err == nil {
+				*s = *next
+			}
 			applied = s.Applied()
 		})
 		return applied, err

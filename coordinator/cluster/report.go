@@ -34,7 +34,7 @@ type Heard struct {
 // Move tells how far a shard's move has come, as its owner reports.
 type Move struct {
 	Shard int
-	ID    uint64 // the move's
+	ID    uint64 // the move's; 0: a partner is being filled, and the figures are of all shards that it lacks
 	Phase string
 	Age   int64 // milliseconds since it began
 	Keys  int64 // sent

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -11,6 +12,50 @@ import (
 type Eras struct {
 	now    atomic.Uint32
 	ending [2]atomic.Int64 // sagas by the parity of the era in which they began to end
+
+	owing atomic.Bool // there are debts
+	mu    sync.Mutex
+	debts map[debt]int // how many sagas have each
+}
+
+// debt is an order to keep an outcome of an era, which a process has not answered yet.
+type debt struct {
+	to  directory.Process
+	era uint32
+}
+
+// Owe notes that a process is out of reach and must not forget the outcome of a saga of this era. Eras go on for all other
+// processes, so that these need not remember more and more. Pay must follow, once it has heard so.
+func (e *Eras) Owe(to directory.Process, era uint32) { e.count(debt{to, era}, 1) }
+
+// Pay ends what Owe has begun.
+func (e *Eras) Pay(to directory.Process, era uint32) { e.count(debt{to, era}, -1) }
+
+func (e *Eras) count(d debt, more int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.debts == nil {
+		e.debts = map[debt]int{}
+	}
+	if e.debts[d] += more; e.debts[d] == 0 {
+		delete(e.debts, d)
+	}
+	e.owing.Store(len(e.debts) > 0)
+}
+
+// Early tells whether an order of this era must not go to a process yet, as it would make that forget too much.
+func (e *Eras) Early(to directory.Process, era uint32) bool {
+	if !e.owing.Load() {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for d := range e.debts { // the order has no effect
+		if d.to == to && d.era+1 < era {
+			return true
+		}
+	}
+	return false
 }
 
 // Now returns the era.

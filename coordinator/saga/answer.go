@@ -68,6 +68,7 @@ func (c *Coordinator) settle(l *link, kind engine.OrderKind) bool {
 		return false
 	}
 	l.waiting, l.stuck = false, false
+	l.pay(c.env, c.era)
 	c.waiting--
 	return true
 }
@@ -93,7 +94,10 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 // the saga has ended long after they would have forgotten that, so they are told to remember;
 // then the saga need not hold up its era any more.
 func (c *Coordinator) keepFor(away *link) {
-	away.away = true
+	if !away.owed && away.waiting {
+		away.owed = true
+		c.env.Eras.Owe(away.process, c.era)
+	}
 	if !c.kept {
 		c.kept = true
 		for i := range c.links {
@@ -124,7 +128,6 @@ func (c *Coordinator) abortedAt(l *link) {
 // who could not reach this node for a while.
 func (c *Coordinator) committedAt(l *link) {
 	if c.phase == committing {
-		l.knows = true
 		c.settle(l, engine.OrderCommit)
 		return
 	}

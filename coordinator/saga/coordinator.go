@@ -294,7 +294,7 @@ func (c *Coordinator) release() {
 // enter makes the saga count in its era until it has committed everywhere. One that aborts need
 // not: who has forgotten that says No too.
 func (c *Coordinator) enter() {
-	if !c.ending {
+	if !c.ending && !c.kept {
 		c.era, c.ending = c.env.Eras.Enter(), true
 	}
 }
@@ -349,6 +349,9 @@ func (c *Coordinator) Tick() {
 // panics once more, that tells nothing new, and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
 	c.leave()
+	for i := range c.links {
+		c.links[i].pay(c.env, c.era)
+	}
 	c.phase = ended
 	if c.run != nil {
 		defer func() { _ = recover() }()

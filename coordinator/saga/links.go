@@ -16,8 +16,7 @@ type link struct {
 	reached bool             // one may have arrived
 	voted   bool             // it was asked to prepare
 	waiting bool             // it is not answered yet
-	away    bool             // it could not be reached to be told to commit
-	knows   bool             // it has said that it has committed
+	owed    bool             // it has not heard yet that it must keep the outcome, see participant.Eras.Owe
 	quiet   bool             // since the last tick nothing was sent
 	stuck   bool             // it waits for locks
 	wrote   bool
@@ -65,10 +64,17 @@ func (list links) remote(self directory.Number) bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
 }
 
-// awaits tells whether a participant has not answered that can be reached, or that may forget that it has committed,
-// which another one that cannot be reached will ask it.
+// awaits tells whether a participant has not answered that can be reached.
 func (list links) awaits() bool {
-	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && (!l.away || l.knows) })
+	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && !l.owed })
+}
+
+// pay notes that the participant need not be told any more to keep the outcome of a saga of this era.
+func (l *link) pay(e *Env, era uint32) {
+	if l.owed {
+		l.owed = false
+		e.Eras.Pay(l.process, era)
+	}
 }
 
 // memory is used again by the coordinator's next call.

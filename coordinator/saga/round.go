@@ -240,7 +240,7 @@ func (c *Coordinator) deliver() {
 // head returns an empty order, whose memory is the coordinator's.
 func (c *Coordinator) head(kind engine.OrderKind) *engine.Order {
 	era := c.era
-	if !c.ending {
+	if !c.ending && !c.kept {
 		era = c.env.Eras.Now()
 	}
 	o := &c.order
@@ -265,7 +265,7 @@ func (c *Coordinator) dispatch(i int, o *engine.Order) {
 		l.waiting = true
 		c.waiting++
 	}
-	l.kind, l.away, l.quiet, l.stuck = o.Kind, false, false, false
+	l.kind, l.quiet, l.stuck = o.Kind, false, false
 	before := l.reached
 	l.reached = true // also if this panics
 	if a := c.port.Order(l.to, l.process, o); a != nil {

@@ -283,7 +283,7 @@ func flagsOf(i session.ClientInfo, queued int) string {
 		holds bool
 		flag  byte
 	}{{i.Monitors, 'O'}, {i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
-		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
+		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {
 			b.WriteByte(f.flag)
 		}

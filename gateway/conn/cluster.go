@@ -18,8 +18,8 @@ import (
 // themselves the way through another node.
 var clusterCommands = atClusterPorts([]session.Command{
 	{Row: &askingRow, Run: clusterOK},
-	{Row: &readonlyRow, Run: clusterOK},
-	{Row: &readwriteRow, Run: clusterOK},
+	{Row: &readonlyRow, Run: readOnly(true)},
+	{Row: &readwriteRow, Run: readOnly(false)},
 	{Row: &clusterRow},
 	{Row: &clusterAddslotsRow, Run: refusal(errSlotsStay)},
 	{Row: &clusterAddslotsrangeRow, Run: refusal(errSlotsStay)},
@@ -220,4 +220,12 @@ func slotStep(t *saga.Tx, name string, in uint16, args ...[]byte) []saga.Step {
 	steps := t.Steps(1)
 	steps[0] = saga.Step{Cmd: t.Find(name), Args: args, Shard: t.Env().Slots.Shard(in)}
 	return steps
+}
+
+// readOnly returns the handler of READONLY, or of READWRITE.
+func readOnly(on bool) func(*session.Session, *session.LocalCall) {
+	return func(s *session.Session, r *session.LocalCall) {
+		s.ReadOnly = on
+		r.Out.OK()
+	}
 }

@@ -286,7 +286,7 @@ func forgetNode(s *session.Session, r *session.LocalCall, m *directory.Member, y
 		if !yes {
 			if st, err := c.Status(ctx); err != nil {
 				return err
-			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.Keys != 0 {
+			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.Keys != 0 && n.StoredAt == 0 {
 				return unconfirmed(n)
 			}
 		}

@@ -92,6 +92,7 @@ var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, tro
 	{Row: &slowlogResetRow, Run: slowlogReset, Here: slowlogResetHere},
 	{Row: &timeRow, Run: timeNow},
 	{Row: &waitRow, Run: wait},
+	{Row: &waitAOFRow, Run: waitAOF},
 })
 
 // Programs are the commands of this package that look into shards. They need a

@@ -118,6 +118,13 @@ func replicationSection(w *report) {
 	for i, m := range copies {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
 	}
+	if c, ok := w.srv.Cluster.(session.Copying); ok {
+		st, marked := c.Copying(), 0
+		if st.Marked {
+			marked = 1
+		}
+		w.fields("troupe_marked", marked, "troupe_reads_of_copies", st.Read)
+	}
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_copies", d.Copies, "troupe_copies_in_sync", d.Spare()+1,
 		"master_replid", noReplID, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,

@@ -1,10 +1,12 @@
 package conn
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/marks"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
@@ -41,6 +43,25 @@ var waitRow = command.Row{
 	Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
+		{Name: "numreplicas", Type: command.ArgInteger},
+		{Name: "timeout", Type: command.ArgInteger},
+	},
+}
+
+var waitAOFRow = command.Row{
+	Name:       "waitaof",
+	Number:     480,
+	Group:      command.GroupGeneric,
+	Since:      "7.2.0",
+	Summary:    "On how many disks the writes of this connection survive a loss of power",
+	Complexity: "O(1)",
+	Arity:      4,
+	Flags:      command.NoScript,
+	ACL:        command.CatConnection,
+	Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"},
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "numlocal", Type: command.ArgInteger},
 		{Name: "numreplicas", Type: command.ArgInteger},
 		{Name: "timeout", Type: command.ArgInteger},
 	},
@@ -115,5 +136,62 @@ func wait(s *session.Session, r *session.LocalCall) {
 	r.Until(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		s.Conn.Await() // the replies may have been suppressed
 		r.Out.Int(count())
+	})
+}
+
+const (
+	errNumLocal    reply.Error = "ERR value is out of range, value must between 0 and 1"
+	errNumReplicas reply.Error = "ERR value is out of range, must be positive"
+	errNoAOF       reply.Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
+)
+
+// durability parses what WAITAOF waits for, or writes the error.
+func durability(r *session.LocalCall) (wanted marks.Durable, ok bool) {
+	local, isLocal := num.ParseInt(r.Args[1])
+	copies, isCopies := num.ParseInt(r.Args[2])
+	switch {
+	case !isLocal:
+		r.Out.Error(reply.ErrNotInteger)
+	case local < 0 || local > 1:
+		r.Out.Error(errNumLocal)
+	case !isCopies || copies < 0:
+		r.Out.Error(errNumReplicas)
+	default:
+		return marks.Durable{Owners: local == 1, Copies: int(min(copies, directory.MaxCopies))}, true
+	}
+	return wanted, false
+}
+
+// waitAOF answers whether the writes so far are durable at the owners of all keys, and at how many other nodes. It counts only what
+// it has seen to be so, which is nothing if it does not wait.
+func waitAOF(s *session.Session, r *session.LocalCall) {
+	wanted, ok := durability(r)
+	if !ok {
+		return
+	}
+	ms, ok := milliseconds(r, 3)
+	if !ok {
+		return
+	}
+	if wanted.Owners && slices.ContainsFunc(s.Server.Env.Where.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
+		r.Out.Error(errNoAOF)
+		return
+	}
+	var is marks.Durable
+	look := func() (marks.Durable, bool) { return is, wanted == is }
+	if c, ok := s.Server.Cluster.(session.Flushing); ok {
+		look = c.Flusher().Watch(wanted)
+	}
+	r.Until(s, func() (enough bool) {
+		is, enough = look()
+		return enough
+	}, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
+		local := int64(0)
+		if is.Owners {
+			local = 1
+		}
+		r.Out.Array(2)
+		r.Out.Int(local)
+		r.Out.Int(int64(is.Copies))
 	})
 }

@@ -96,6 +96,9 @@ func unserved(c *Cluster) *Finding {
 		switch {
 		case len(n.CopiedBy) > 0:
 			since += " " + heirs(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
+		case st.Node(n.StoredAt) != nil:
+			since += " Start it again. If it is lost, " + Called(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
+			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Go on with the copy"
 		case n.OnDisk:
 			since += " Start it again: its keys are on its disk, and come back with it."
 			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Give its keys up"

@@ -17,7 +17,7 @@ const maxBacklog = 64 << 20
 // backlogChunk is how much memory for that is allocated at once, and spareChunks how many of those wait to be used again.
 const backlogChunk, spareChunks = 1 << 20, 2
 
-// backlog is the end of this node's log, for partners whose link has broken.
+// backlog is the end of a log: of this node's, for partners whose link has broken, or of one that it has a copy of.
 type backlog struct {
 	mu     sync.Mutex
 	reader *changelog.Reader // nil: there is no partner yet
@@ -47,8 +47,16 @@ func (b *backlog) follow(log *changelog.Log) {
 // take is a changelog reader's.
 func (b *backlog) take(r *changelog.Reader, records []byte, end uint64) {
 	r.Safe(end)
+	b.add(records, end, maxBacklog)
+}
+
+// add appends records, and keeps most bytes. After a gap it has these only.
+func (b *backlog) add(records []byte, end uint64, most int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if start := end - uint64(len(records)); start != b.from+uint64(b.bytes) {
+		b.pieces, b.from, b.bytes = nil, start, 0
+	}
 	last := len(b.pieces) - 1
 	if last < 0 || cap(b.pieces[last].records)-len(b.pieces[last].records) < len(records) {
 		b.pieces = append(b.pieces, piece{records: b.room(len(records))})
@@ -56,7 +64,7 @@ func (b *backlog) take(r *changelog.Reader, records []byte, end uint64) {
 	}
 	p := &b.pieces[last]
 	p.records, p.end = append(p.records, records...), end
-	for b.bytes += len(records); b.bytes > maxBacklog && len(b.pieces) > 0; {
+	for b.bytes += len(records); b.bytes > most && len(b.pieces) > 0; {
 		b.drop()
 	}
 }
@@ -95,7 +103,7 @@ func (b *backlog) trim(position uint64) {
 func (b *backlog) since(position uint64) (list []piece, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.reader == nil || position < b.from {
+	if position < b.from {
 		return nil, false
 	}
 	for _, p := range b.pieces {
@@ -110,11 +118,26 @@ func (b *backlog) since(position uint64) (list []piece, ok bool) {
 	return list, true
 }
 
+// after is since in one piece, which is empty if some records are not there any more.
+func (b *backlog) after(position uint64) (records []byte) {
+	list, _ := b.since(position)
+	for _, p := range list {
+		records = append(records, p.records...)
+	}
+	return records
+}
+
+// all returns all records that are there.
+func (b *backlog) all() []piece {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.pieces)
+}
+
 // start begins to give the log to the partner: from where that is, if it has come so far by an earlier link, and the rest is still
-// there. since is the position from which on it needs the log otherwise, 0: from now on.
-func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, since uint64) (resumed, lapsed bool, err error) {
-	l.Add([]byte{frameWhere})
-	answer, err := l.answer(ctx)
+// there. Else it gets the log from now on, or with lent all that is there: it has what its shards had when it lent them.
+func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent bool) (resumed, lapsed bool, err error) {
+	answer, err := l.ask(ctx, frameWhere)
 	if err == nil && len(answer) != 8 {
 		err = errFrame
 	}
@@ -128,8 +151,8 @@ func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, since 
 		missed, there := b.since(has)
 		if l.position, resumed, lapsed = has, has > 0 && there, has > 0 && !there; !resumed {
 			l.send(make([]byte, lengthBytes), []byte{frameAnew}, true)
-			if l.position, missed = position, nil; since > 0 {
-				missed, _ = b.since(since)
+			if l.position, missed = position, nil; lent {
+				missed = b.all()
 			}
 		}
 		for _, p := range missed {

@@ -3,7 +3,7 @@ package partner
 import (
 	"encoding/binary"
 	"errors"
-	"log/slog"
+	"iter"
 	"maps"
 	"net"
 	"slices"
@@ -14,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
 	"github.com/troupedb/troupe/shard/standby"
 )
@@ -22,26 +21,28 @@ import (
 // maxBehind is how many bytes of frames may wait to be carried out. With more the link is not read.
 const maxBehind = 64 << 20
 
+// drainAfter is after what time the link is not read, if frames keep on coming while somebody waits until all are carried out.
+const drainAfter = 20 * time.Millisecond
+
 // errDiffers: a slot is not what it is at the owner, by a defect.
 var errDiffers = errors.New("it differs from the original")
 
 // copied is the copy of another process's shards that this node keeps. What has come is acknowledged at once. A few records
 // are carried out at once too, the rest by a goroutine.
 type copied struct {
-	log  *slog.Logger
+	p    *Partners
 	of   directory.Copy
 	sock netloop.Wire
 	end  atomic.Pointer[time.Time] // when its link ended, nil: it has not
 	// failed is why it is of no use, nil: it is of use.
 	failed atomic.Pointer[error]
 
-	former func(int, uint64) *keyspace.Keyspace
-
 	mu sync.Mutex
 	holding
-	had  uint64 // up to where it had the log by an earlier link
-	over bool   // it was taken or dropped: nothing is acknowledged any more
-	left int    // bytes of a frame that has not come whole
+	had    uint64 // up to where it had the log by an earlier link
+	over   bool   // it was taken or dropped: nothing is acknowledged any more
+	frozen bool   // its owner is dead: nothing is acknowledged any more either
+	left   int    // bytes of a frame that has not come whole
 	behind
 	received uint64
 	position uint64
@@ -52,6 +53,8 @@ type copied struct {
 type holding struct {
 	standby *standby.Standby                // of the goroutine, while busy
 	weighed atomic.Pointer[standby.Standby] // the same, for whoever asks how much memory it takes
+	disk    stored
+	tail    backlog
 }
 
 func (h *holding) keep(s *standby.Standby) {
@@ -64,12 +67,14 @@ type behind struct {
 	frames [][]byte
 	bytes  int // of those, and of what the goroutine has
 	busy   bool
+	wanted int       // by so many calls of with
+	since  time.Time // when the first of them came
 	idle   sync.Cond
 	paused *netloop.Conn // nil: the link is read
 }
 
 func newCopied(of directory.Copy, sock net.Conn, p *Partners) *copied {
-	c := &copied{of: of, sock: netloop.NewWire(sock), log: p.o.Logger, former: p.former}
+	c := &copied{of: of, sock: netloop.NewWire(sock), p: p}
 	c.keep(standby.New(shard.Makers(), p.former))
 	c.idle.L = &c.mu
 	return c
@@ -79,20 +84,24 @@ func newCopied(of directory.Copy, sock net.Conn, p *Partners) *copied {
 func (c *copied) take(conn *netloop.Conn, in []byte) (used int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over {
+	if c.over || c.frozen {
 		return 0, errClosed
 	}
-	for size := 0; len(in)-used >= lengthBytes; used += size {
-		if size = frameSize(in[used:]); size > len(in)-used {
-			break
+	anew, others := false, c.p.o.Where.Load().Copies > 2
+	for b := range frames(in) {
+		used += lengthBytes + len(b)
+		records, end := standby.Records(b)
+		if c.position = max(c.position, end); others && len(records) > 0 {
+			c.tail.add(records, end, maxTail)
 		}
-		c.position = max(c.position, standby.Position(in[used+lengthBytes:used+size]))
+		anew = anew || len(b) == 1 && b[0] == frameAnew
 	}
+	keeper{c.p}.write(c, in[:used], anew)
 	c.received += uint64(len(in) - c.left)
 	c.left = len(in) - used
 	broken := c.acknowledge()
-	for at := 0; at < used; at += frameSize(in[at:]) { // also if the link is broken: the next one goes on after them
-		if err := c.carryOut(in[at+lengthBytes : at+frameSize(in[at:])]); err != nil {
+	for b := range frames(in) { // also if the link is broken: the next one goes on after them
+		if err := c.carryOut(b); err != nil {
 			c.failed.Store(&err)
 			return 0, err
 		}
@@ -100,15 +109,25 @@ func (c *copied) take(conn *netloop.Conn, in []byte) (used int, err error) {
 	if broken != nil {
 		return 0, broken
 	}
-	if c.bytes > maxBehind {
+	if c.bytes > maxBehind || c.busy && c.wanted > 0 && time.Since(c.since) > drainAfter {
 		conn.Pause()
 		c.paused = conn
 	}
 	return used, nil
 }
 
-// frameSize returns the size of a frame with its length.
-func frameSize(b []byte) int { return lengthBytes + int(binary.LittleEndian.Uint32(b)) }
+// frames returns the whole frames that in begins with, without their lengths.
+func frames(in []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for len(in) >= lengthBytes {
+			size := lengthBytes + int(binary.LittleEndian.Uint32(in))
+			if size > len(in) || !yield(in[lengthBytes:size]) {
+				return
+			}
+			in = in[size:]
+		}
+	}
+}
 
 // acknowledge tells the owner how much has come.
 func (c *copied) acknowledge() error {
@@ -149,7 +168,7 @@ func (c *copied) work() {
 			}
 		}
 		c.mu.Lock()
-		if c.bytes -= size; c.paused != nil && c.bytes < maxBehind/2 {
+		if c.bytes -= size; c.paused != nil && c.bytes < maxBehind/2 && (c.wanted == 0 || c.bytes == 0) {
 			conn := c.paused
 			c.paused = nil
 			conn.Post(conn.Resume)
@@ -165,12 +184,13 @@ func (c *copied) goOn(before *copied) {
 		return // it was taken
 	}
 	if before.failed.Load() != nil {
-		before.standby.Close()
+		before.free()
 		return
 	}
 	c.standby.Close()
 	c.keep(before.standby)
 	c.had, c.position = before.position, before.position
+	c.disk = before.disk
 }
 
 // tell sends a frameHas. If the link is broken the copy is of use all the same.
@@ -182,17 +202,24 @@ func (c *copied) tell(has []byte) {
 }
 
 func (c *copied) frame(b []byte) error {
-	if len(b) == 1 {
+	if len(b) > 0 {
 		switch b[0] {
 		case frameAsk:
 			c.tell(encodeHas(c.standby))
 			return nil
+		case frameTail, frameInherit:
+			c.tell(heir{c.p}.answer(c, b[0], b[1:]))
+			return nil
+		case frameRecall:
+			keeper{c.p}.open(c, true)
+			return nil
 		case frameWhere:
+			keeper{c.p}.open(c, false)
 			c.tell(binary.LittleEndian.AppendUint64(nil, c.had))
 			return nil
 		case frameAnew:
 			c.standby.Close()
-			c.keep(standby.New(shard.Makers(), c.former))
+			c.keep(standby.New(shard.Makers(), c.p.former))
 			return nil
 		}
 	}
@@ -212,7 +239,7 @@ func (c *copied) frame(b []byte) error {
 // ended implements taker. The copy stays.
 func (c *copied) ended(error) {
 	if err := c.failed.Load(); err != nil {
-		c.log.Error("the copy of another node's shards is of no use: that node fills it anew", "member", c.of.Member, "error", *err)
+		c.p.o.Logger.Error("the copy of another node's shards is of no use: that node fills it anew", "member", c.of.Member, "error", *err)
 	}
 	now := time.Now()
 	c.end.Store(&now)
@@ -239,48 +266,73 @@ func (c *copied) stop() bool {
 	return !before
 }
 
-// result ends the copy, and returns what it has come to.
-func (c *copied) result() (*replay.State, error) {
-	c.stop()
-	return c.standby.Take()
-}
-
-// hand returns copies of shards once all that has come is carried out, and goes on without them.
-func (c *copied) hand(shards []int) (map[int]replay.Shard, error) {
+// with calls f with the mutex held, once all that has come is carried out. It returns false instead if the copy is over.
+func (c *copied) with(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.wanted++; c.wanted == 1 {
+		c.since = time.Now()
+	}
 	for c.busy {
 		c.idle.Wait()
 	}
-	all := map[int]replay.Shard{}
-	for _, n := range shards {
-		one, err := c.standby.Hand(n)
-		if err != nil {
-			return all, err
-		}
-		if one.KS != nil {
-			all[n] = one
-		}
+	if c.wanted--; !c.over {
+		f()
 	}
-	return all, nil
+	return !c.over
+}
+
+// freeze ends the link of a copy whose owner was taken over from; false: the copy is over.
+func (c *copied) freeze() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.frozen = true
+	c.sock.HangUp()
+	return !c.over
+}
+
+// hand returns copies of shards once all that has come is carried out, and goes on without them.
+func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
+	all = map[int]replay.Shard{}
+	c.with(func() {
+		for _, n := range shards {
+			var one replay.Shard
+			if one, err = c.standby.Hand(n); err != nil {
+				return
+			}
+			if one.KS != nil {
+				all[n] = one
+			}
+		}
+	})
+	return all, err
 }
 
 // part frees the copies of shards that their owner has given away, once this node has taken those that it was to have.
 func (c *copied) part(d *directory.Directory) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.busy {
-		c.idle.Wait()
-	}
-	if !c.over {
-		c.standby.Part(func(n int) uint64 { return d.Assignments[n].Epoch })
-	}
+	c.with(func() {
+		c.standby.Part(func(n int) uint64 {
+			a := d.Assignments[n]
+			if a.Bare && a.HandedOver() && a.Taken == c.of.Process && mutual(d, a.Owner) {
+				return a.Epoch - 1 // see passedOn
+			}
+			return a.Epoch
+		})
+	})
 }
 
 // drop ends the copy, and frees it.
 func (c *copied) drop() {
 	if c.stop() {
-		c.standby.Close()
+		c.free()
+	}
+}
+
+// free frees a copy that has stopped. Its files stay.
+func (c *copied) free() {
+	c.standby.Close()
+	if err := c.disk.files.close(); err != nil {
+		c.p.o.Logger.Warn("the end of a copy may not be on the disk", "member", c.of.Member, "error", err)
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 	sealFor = 50 * time.Millisecond
 	// agreeFor is how long a partner may take to carry out the last changes.
 	agreeFor = 500 * time.Millisecond
+	// linkFor is how long shards wait to go back until this node gets the log of their owner. With that their data here is its copy.
+	linkFor = time.Second
 )
 
 var (
@@ -74,19 +76,26 @@ func (o *partner) visit(ctx context.Context, l *link) error {
 	}
 }
 
+// lentBy returns the shards that a member has lent to this node; 0: that any has.
+func lentBy(d *directory.Directory, home directory.Number) (lent []int) {
+	for i, a := range d.Assignments {
+		if a.Owner == d.Self && a.Home != 0 && (a.Home == home || home == 0) {
+			lent = append(lent, i)
+		}
+	}
+	return lent
+}
+
 // giveBack gives the partner the shards that it has lent to this node, once it has copies of them.
 func (o *partner) giveBack(ctx context.Context, l *link) error {
-	for tried := 0; ; tried++ {
+	for tried, began := 0, time.Now(); ; tried++ {
 		d := o.p.o.Where.Load()
-		var lent []int
-		for i, a := range d.Assignments {
-			if a.Owner == d.Self && a.Home == o.at.Member {
-				lent = append(lent, i)
-			}
-		}
-		m := d.Member(o.at.Member)
+		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
 		if len(lent) == 0 || m == nil || m.Process != o.at.Process || m.State != directory.Up {
 			return nil
+		}
+		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.Copied(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {
+			continue
 		}
 		if _, err := o.fill(ctx, l); err != nil {
 			return err
@@ -136,7 +145,7 @@ func (o *partner) agrees(ctx context.Context, l *link, kept []directory.Kept) er
 	defer cancel()
 	position := o.p.o.Log.Last()
 	o.p.o.Log.Pass()
-	b, err := l.ask(ctx)
+	b, err := l.ask(ctx, frameAsk)
 	if err != nil {
 		return err
 	}

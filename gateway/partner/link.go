@@ -27,10 +27,15 @@ const (
 	// frameHas. It goes on from there, unless frameAnew follows: then it forgets what it has.
 	frameWhere
 	frameAnew
+	// frameRecall may come before frameWhere: the partner is back from a rest, and reads the copy that its disk has.
+	frameRecall
+	// frameTail and frameInherit have a share, and so has the frameHas that answers each.
+	frameTail
+	frameInherit
 
 	ackBytes = lengthBytes + 1 + 16
 	// maxAnswer bounds frames from the partner.
-	maxAnswer = 1 << 20
+	maxAnswer = 2 * maxTail
 )
 
 const (
@@ -52,8 +57,9 @@ var (
 
 // link is the owner's side of a connection to a partner.
 type link struct {
-	sock netloop.Wire
-	log  *changelog.Reader
+	sock   netloop.Wire
+	log    *changelog.Reader
+	asking sync.Mutex // held from a question until its answer
 
 	mu    sync.Mutex
 	room  sync.Cond // less waits to be sent, or the link is over
@@ -351,14 +357,11 @@ func (l *link) why() error {
 	return l.err
 }
 
-// ask asks what the partner has. If ctx ends first the link is of no use any more.
-func (l *link) ask(ctx context.Context) ([]byte, error) {
-	l.Add([]byte{frameAsk})
-	return l.answer(ctx)
-}
-
-// answer returns the answer to what was asked.
-func (l *link) answer(ctx context.Context) ([]byte, error) {
+// ask sends a frame and returns the answer. If ctx ends first the link is of no use any more.
+func (l *link) ask(ctx context.Context, frame ...byte) ([]byte, error) {
+	l.asking.Lock()
+	defer l.asking.Unlock()
+	l.Add(frame)
 	select {
 	case b := <-l.asked:
 		return b, nil

@@ -24,7 +24,7 @@ func (p *Partners) Keep(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	d := p.o.Where.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.parted == nil || !mutual(d, d.Assignments[shard].Owner) {
+	if a := d.Assignments[shard]; p.parted == nil || !mutual(d, a.Owner) && a.Home != d.Self {
 		go ks.Close() // it may be large
 		return
 	}
@@ -52,11 +52,40 @@ func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
 			p.adopted.Add(1)
 			return was.ks
 		}
-		if !here {
-			return nil
+		if ks, wait := p.passedOn(shard, epoch); ks != nil || !wait && !here {
+			return ks
 		}
 	}
 	return nil
+}
+
+// passedOn is former for a shard that one other node has handed over to another, where this one has copies of both. wait tells
+// that it may be there soon.
+func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
+	d := p.o.Where.Load()
+	if d.Copies <= 2 || d.Me() == nil {
+		return nil, false
+	}
+	a := d.Assignments[shard]
+	from, c := d.Of(a.Taken), p.copyOf(a.Taken)
+	if a.Epoch != epoch+1 || !a.HandedOver() || from == nil || !from.Copied(d.Me()) || c == nil {
+		return nil, a.Epoch <= epoch
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy || c.over { // its goroutine may wait for the caller's
+		return nil, !c.over
+	}
+	s, err := c.standby.Hand(shard) // it is complete, as the log was safe before the exchange
+	if s.KS == nil || err != nil {
+		return nil, false
+	}
+	if s.Epoch != epoch {
+		s.KS.Close()
+		return nil, false
+	}
+	p.adopted.Add(1)
+	return s.KS, false
 }
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.

@@ -11,8 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/standby"
 )
 
@@ -22,14 +20,15 @@ type partner struct {
 	at     directory.Copy
 	member directory.Member
 	// guest: it only gets the shards back that it has lent to this node.
-	guest  bool
-	cancel context.CancelFunc
-	news   chan struct{} // has an element if the directory has changed
-	gifts  chan gift
-	state  atomic.Int32
-	link   atomic.Pointer[link] // nil: there is none
-	has    atomic.Pointer[has]  // what it has, once it is in sync
-	had    atomic.Uint64        // up to where it had the log when its last link ended, 0: there was none
+	guest   bool
+	cancel  context.CancelFunc
+	news    chan struct{} // has an element if the directory has changed
+	gifts   chan gift
+	state   atomic.Int32
+	link    atomic.Pointer[link]      // nil: there is none
+	has     atomic.Pointer[has]       // what it has, once it is in sync
+	had     atomic.Uint64             // up to where it had the log when its last link ended, 0: there was none
+	filling atomic.Pointer[fillState] // nil: no shard is being copied
 }
 
 // States of a partner.
@@ -137,7 +136,19 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 // start gives the partner the log, if possible from where an earlier link has broken.
 func (o *partner) start(ctx context.Context, l *link) error {
 	o.p.backlog.follow(o.p.o.Log)
-	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, 0)
+	d := o.p.o.Where.Load()
+	o.p.mu.Lock()
+	was, back := o.p.rested[o.at.Member]
+	o.p.mu.Unlock()
+	if back = back && was != o.at.Process; back && d.Level >= catalog.LevelOfMarks {
+		l.Add([]byte{frameRecall})
+	}
+	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, len(lentBy(d, o.at.Member)) > 0)
+	if back && err == nil {
+		o.p.mu.Lock()
+		delete(o.p.rested, o.at.Member)
+		o.p.mu.Unlock()
+	}
 	switch {
 	case resumed:
 		o.p.resumed.Add(1)
@@ -219,64 +230,6 @@ func (o *partner) kept(h has) (all []directory.Kept) {
 	return all
 }
 
-// fill gives the partner copies of the shards that it lacks, until it has all of them.
-func (o *partner) fill(ctx context.Context, l *link) (has, error) {
-	for {
-		b, err := l.ask(ctx)
-		if err != nil {
-			return has{}, err
-		}
-		h, err := parseHas(b)
-		if err != nil {
-			return h, err
-		}
-		missing, wait := o.missing(h)
-		if len(missing) == 0 && !wait {
-			return h, nil
-		}
-		if len(missing) > 0 && !o.p.o.Room(o.at.Member) {
-			return h, errFull
-		}
-		for _, s := range missing {
-			if err := standby.Fill(ctx, s, l.log, l, o.p.o.Load); err != nil && !errors.Is(err, shard.ErrGone) {
-				return h, err
-			}
-			o.p.filled.Add(1)
-		}
-		if len(missing) == 0 {
-			select {
-			case <-ctx.Done():
-				return h, context.Cause(ctx)
-			case <-l.over:
-				return h, l.why()
-			case <-time.After(lookAgain):
-			}
-		}
-	}
-}
-
-// missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
-// does not get all data by the log.
-func (o *partner) missing(h has) (list []*shard.Handle, wait bool) {
-	d := o.p.o.Where.Load()
-	for i, s := range o.p.o.Shards {
-		if home := d.Assignments[i].Home; home != o.at.Member && (home != 0 || o.guest) {
-			continue // whoever has lent it still has what it had
-		}
-		s.Call(func(e *engine.Engine) {
-			switch {
-			case !e.Closed():
-				if h.epochs[i] != e.Epoch() {
-					list = append(list, s)
-				}
-			case d.Mine(i), e.Importing(0) && !h.arriving[i]:
-				wait = true
-			}
-		})
-	}
-	return list, wait
-}
-
 // follow looks after a partner that is in sync.
 func (o *partner) follow(ctx context.Context, l *link) error {
 	reminded := uint64(0)
@@ -328,11 +281,14 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 // them.
 func (o *partner) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
-	bare := func(a directory.Assignment) bool { return a.Owner == d.Self && a.Bare && a.Home == 0 }
+	bare := func(a directory.Assignment) bool { return a.Owner == d.Self && a.Bare && (a.Home == 0 || d.Copies > 2) }
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil
 	}
 	h, err := o.fill(ctx, l)
+	if err == nil && d.Copies > 2 { // it is a holder until the others have them too
+		err = o.p.o.Catalog.AddCopy(ctx, o.at, o.kept(h))
+	}
 	if err != nil {
 		return err
 	}

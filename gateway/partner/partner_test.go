@@ -21,6 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
+	"github.com/troupedb/troupe/shard/replay"
 )
 
 const shards = 3
@@ -91,7 +92,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func newPair(t *testing.T, seed uint64) *pair {
+func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
 	d := &directory.Directory{
@@ -137,6 +138,9 @@ func newPair(t *testing.T, seed uint64) *pair {
 	}
 	p.owner = New(o)
 	o.Catalog = nil
+	for _, f := range change {
+		f(&o)
+	}
 	p.partner = New(o)
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
@@ -188,7 +192,12 @@ func (p *pair) synced() bool {
 // take takes over from the node, which has ended, and compares what the partner has.
 func (p *pair) take() {
 	p.t.Helper()
-	all, err := p.partner.Take(1)
+	p.compare(p.partner.Take(1))
+}
+
+// compare compares a copy with what the node has.
+func (p *pair) compare(all *replay.State, err error) {
+	p.t.Helper()
 	if err != nil || all == nil {
 		p.t.Fatal("there is no copy: ", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -49,6 +51,7 @@ type Options struct {
 	Room func(directory.Number) bool
 	// Alone tells whether this node reaches no other one.
 	Alone  func() bool
+	Disk   Disk
 	Logger *slog.Logger
 	Retry  time.Duration // 0: firstRetry
 }
@@ -71,6 +74,8 @@ type Partners struct {
 	theirs map[directory.Copy]*partner   // who get this node's log
 	ours   map[directory.Process]*copied // of others' logs
 	parted map[int]parted                // shards that this node has handed over
+	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
+	rested map[directory.Number]directory.Process
 }
 
 // tally counts how copies came to what they have.
@@ -79,22 +84,27 @@ type tally struct {
 	adopted atomic.Uint64 // copies that began with what this node had as their owner
 	resumed atomic.Uint64 // links that went on from where a partner was
 	lapsed  atomic.Uint64 // links that could not
+	read    atomic.Uint64 // see Peek
 }
 
 // Stats returns the present figures.
 func (t *tally) Stats() session.CopyStats {
-	return session.CopyStats{Filled: t.filled.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load()}
+	return session.CopyStats{Filled: t.filled.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
 }
 
 // New returns Partners that have no links yet.
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
 	p := &Partners{o: o, theirs: map[directory.Copy]*partner{}, ours: map[directory.Process]*copied{}, parted: map[int]parted{}}
+	p.rested = map[directory.Number]directory.Process{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
 		return o.Links()
 	})
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	if o.Disk.Dir != "" {
+		p.done.Go(keeper{p}.run)
+	}
 	return p
 }
 
@@ -144,8 +154,15 @@ func (p *Partners) choose(d *directory.Directory) {
 		return
 	}
 	ready := true
+	maps.DeleteFunc(p.rested, func(n directory.Number, was directory.Process) bool {
+		m := d.Member(n)
+		return m == nil || !m.Resting && m.Process == was || !wanted[directory.Copy{Member: n, Process: m.Process}]
+	})
 	for at, stays := range wanted { // the order has no effect
 		m, one := d.Member(at.Member), p.theirs[at]
+		if m.Resting {
+			p.rested[at.Member] = at.Process
+		}
 		if one == nil && m.State != directory.Down {
 			one = p.begin(*m, at, !stays)
 			p.theirs[at] = one
@@ -185,7 +202,7 @@ func (p *Partners) tidy(d *directory.Directory) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n, was := range p.parted {
-		if time.Since(was.at) > keptFor || d.Assignments[n].Epoch > was.epoch+1 {
+		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.Home != d.Self || a.Epoch > was.epoch+1 {
 			delete(p.parted, n)
 			p.done.Go(was.ks.Close)
 		}
@@ -195,6 +212,7 @@ func (p *Partners) tidy(d *directory.Directory) {
 		m := d.Member(c.of.Member)
 		switch {
 		case slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Log == process && f.Member == d.Self }):
+		case slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Bare && a.In(me.Process) }) && d.Gone(process):
 		case m != nil && m.Process == process && (m.Copied(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:
@@ -220,7 +238,9 @@ func (p *Partners) Tick() (used int64) {
 			needed = min(needed, had)
 		}
 	}
-	p.backlog.trim(needed)
+	if len(p.rested) == 0 && len(lentBy(p.o.Where.Load(), 0)) == 0 {
+		p.backlog.trim(needed)
+	}
 	return used
 }
 
@@ -228,10 +248,7 @@ func (p *Partners) Tick() (used int64) {
 func (p *Partners) take(c *copied) bool {
 	p.swap.Lock()
 	defer p.swap.Unlock()
-	p.mu.Lock()
-	before := p.ours[c.of.Process]
-	p.mu.Unlock()
-	if before != nil {
+	if before := p.copyOf(c.of.Process); before != nil {
 		c.goOn(before)
 	}
 	p.mu.Lock()
@@ -266,25 +283,39 @@ func (p *Partners) Accept(from *directory.Member, sock net.Conn) {
 func (p *Partners) Hand(process directory.Process, shards []int) (map[int]replay.Shard, error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
-	p.mu.Lock()
-	c := p.ours[process]
-	p.mu.Unlock()
+	c := p.copyOf(process)
 	if c == nil {
 		return nil, nil
 	}
 	return c.hand(shards)
 }
 
-// Take ends the copy of a process's log, and returns what it has come to. It is nil if there is none.
-func (p *Partners) Take(process directory.Process) (*replay.State, error) {
-	p.swap.Lock()
-	defer p.swap.Unlock()
-	p.mu.Lock()
-	c := p.ours[process]
-	delete(p.ours, process)
-	p.mu.Unlock()
-	if c == nil {
-		return nil, nil
+// Peek is that of session.Copying.
+func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
+	d := p.o.Where.Load()
+	a, me := &d.Assignments[shard], d.Me()
+	owner := d.Member(a.Owner)
+	if me == nil || owner == nil || !owner.Copied(me) {
+		return false
 	}
-	return c.result()
+	c := p.copyOf(owner.Process)
+	if c == nil || !c.mu.TryLock() {
+		return false
+	}
+	defer c.mu.Unlock()
+	if c.busy || c.over || c.end.Load() != nil {
+		return false
+	}
+	if ks := c.standby.Settled(shard, a.Epoch); ks == nil || !f(ks) {
+		return false
+	}
+	p.read.Add(1)
+	return true
+}
+
+// copyOf returns the copy of a process's log, nil if there is none.
+func (p *Partners) copyOf(process directory.Process) *copied {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ours[process]
 }

@@ -6,8 +6,10 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/marks"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Cluster is what commands need of the cluster beyond the directory. Methods that take a context wait
@@ -30,7 +32,15 @@ type Cluster interface {
 }
 
 // Copying is what a Cluster implements whose shards have copies.
-type Copying interface{ Copying() CopyStats }
+type Copying interface {
+	Copying() CopyStats
+	// Peek calls f with this node's copy of another node's shard, and returns what that does. It never waits, and returns false if
+	// there is no copy that is up to date. f must not change it.
+	Peek(shard int, f func(*keyspace.Keyspace) bool) bool
+}
+
+// Flushing is what a Cluster implements that can tell when changes are on disks.
+type Flushing interface{ Flusher() *marks.Flusher }
 
 // CopyStats counts how copies came to what they have.
 type CopyStats struct {
@@ -38,6 +48,9 @@ type CopyStats struct {
 	Adopted uint64 // copies that began with what this node had when it was their owner
 	Resumed uint64 // links that have gone on from where a partner was
 	Lapsed  uint64 // links that could not, as the log was not there any more
+	Read    uint64 // commands that were answered from a copy
+	// Marked: there is a moment to which all nodes go back after a loss of power.
+	Marked bool
 }
 
 // Recoverer is the part of a Cluster that there is also before the node is a member again.
@@ -160,6 +173,10 @@ type Holding struct {
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
 	CopiedBy []directory.Number `json:"copied_by"`
 	FilledAt []directory.Number `json:"filled_at"`
+	// FilledUntil is about when those will have all, 0: that is not known.
+	FilledUntil int64 `json:"filled_until"`
+	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
+	StoredAt directory.Number `json:"stored_at"`
 }
 
 // ShardStatus is one shard.
@@ -239,6 +256,10 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness},
 		}
 		st.Nodes[i].CopiedBy, st.Nodes[i].FilledAt = copiesOf(d, m)
+		bare := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Bare }
+		if by := d.Member(m.StoredAt); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
+			st.Nodes[i].StoredAt = by.Number
+		}
 	}
 	return st
 }

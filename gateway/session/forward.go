@@ -55,8 +55,11 @@ type retries struct {
 
 func (r *retries) any() bool { return r != nil && len(r.list) > 0 }
 
-// forward sends a command to the node that has its shard.
+// forward sends a command to the node that has its shard, unless a copy here will do.
 func (f *inflight) forward(owner directory.Number, c keyCommand) {
+	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && readCopy(f.s, c) {
+		return
+	}
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
 	assigned := &f.dir.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]

@@ -36,13 +36,14 @@ type Session struct {
 
 // ConnSettings are what a client has set for its connection. RESET resets them.
 type ConnSettings struct {
-	DB      int
-	Name    string    // as CLIENT SETNAME has it
-	User    *acl.User // the default one until it logs in
-	Authed  bool
-	NoEvict bool // kept for CLIENT LIST
-	NoTouch bool // its commands leave the access clocks of keys as they are
-	Caching bool // CLIENT CACHING was said for the next command
+	DB       int
+	Name     string    // as CLIENT SETNAME has it
+	User     *acl.User // the default one until it logs in
+	Authed   bool
+	NoEvict  bool // kept for CLIENT LIST
+	NoTouch  bool // its commands leave the access clocks of keys as they are
+	ReadOnly bool // it has said READONLY: copies may answer its reads
+	Caching  bool // CLIENT CACHING was said for the next command
 	// Tracking is what CLIENT TRACKING was told, nil: it is off. It is replaced, not changed.
 	Tracking *Tracking
 	// Subs is how many channels, patterns and shard channels are subscribed to, SubKinds how

@@ -191,6 +191,23 @@ func (l *Log) Undecided() uint64 {
 
 // writeSaga appends a record of a prepared saga.
 func (l *Log) writeSaga(kind Kind, id Saga, about []byte, parts []Part) uint64 {
+	kind, head := sagaHead(kind, id, about)
+	return l.write(kind, head, parts)
+}
+
+// AppendSaga appends a record of a prepared saga to records that are in no log.
+func AppendSaga(records []byte, kind Kind, id Saga, about []byte, parts []Part) []byte {
+	kind, head := sagaHead(kind, id, about)
+	b := append(append(records, 0, 0, 0, 0, byte(kind)), head...)
+	for i := range parts {
+		b = parts[i].append(b)
+	}
+	binary.LittleEndian.PutUint32(b[len(records):], uint32(len(b)-len(records)-4))
+	return b
+}
+
+// sagaHead returns the kind of a saga's record, and what that has before its parts.
+func sagaHead(kind Kind, id Saga, about []byte) (Kind, []byte) {
 	head := make([]byte, 0, maxSagaHead+len(about))
 	if id.Of != 0 {
 		kind |= ofOther
@@ -199,7 +216,7 @@ func (l *Log) writeSaga(kind Kind, id Saga, about []byte, parts []Part) uint64 {
 	head = binary.AppendUvarint(head, id.ID)
 	head = binary.AppendUvarint(head, id.Attempt)
 	head = binary.AppendUvarint(head, uint64(len(about)))
-	return l.write(kind, append(head, about...), parts)
+	return kind, append(head, about...)
 }
 
 // Begin attributes the changes from now on to the saga that End names.

@@ -24,3 +24,16 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 		panic("keyspace: a malformed image")
 	}
 }
+
+// AppendSmall appends the image of a key's value, nothing if there is none, and returns its expiry. It changes nothing, even if
+// that is over. ok is false if the value is not in the key's record, or has more than most bytes.
+func AppendSmall(dst []byte, ks *Keyspace, k *Key, most int) (image []byte, expiry int64, ok bool) {
+	switch r := ks.record(k); {
+	case r == 0:
+		return dst, 0, true
+	case ks.Object(r) != nil || len(ks.Arena.Val(r)) > most:
+		return dst, 0, false
+	default:
+		return ks.AppendImage(dst, r), ks.Expiry(r), true
+	}
+}

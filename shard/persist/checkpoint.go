@@ -68,10 +68,10 @@ func checkpointOf(name string) (shard int, position uint64, ok bool) {
 	return shard, position, err == nil && checkpointName(shard, position) == name
 }
 
-// checkpoint writes a checkpoint of a shard, which replaces the one before. It returns shard.ErrGone if the shard is
+// checkpoint writes a checkpoint of a shard, which counts once it is published. It returns shard.ErrGone if the shard is
 // not here.
 func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uint64) (a about, size int64, err error) {
-	name := fmt.Sprintf("%04d%s", h.Index, unfinishedSuffix)
+	name := unfinishedName(h.Index)
 	f, err := s.o.FS.Create(name)
 	if err != nil {
 		return a, 0, err
@@ -86,14 +86,24 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uin
 		// A checkpoint must not be ahead of the log: after a loss of power other shards end where that does.
 		err = s.syncTo(a.Position)
 	}
-	if err == nil {
-		err = s.o.FS.Rename(name, checkpointName(h.Index, a.Position))
-	}
 	if err != nil {
 		_ = s.o.FS.Remove(name)
 		return a, 0, err
 	}
-	return a, w.size, s.o.FS.SyncDir()
+	return a, w.size, nil
+}
+
+func unfinishedName(shard int) string { return fmt.Sprintf("%04d%s", shard, unfinishedSuffix) }
+
+// publish makes checkpoints replace those before, and returns their names.
+func publish(fs disk.FS, made ...about) (names []string, err error) {
+	for _, a := range made {
+		names = append(names, checkpointName(a.Shard, a.Position))
+		if err := fs.Rename(unfinishedName(a.Shard), names[len(names)-1]); err != nil {
+			return nil, err
+		}
+	}
+	return names, fs.SyncDir()
 }
 
 // syncTo makes the log durable up to a position.

@@ -20,6 +20,7 @@ import (
 const (
 	logMagic        = "troupe\x01\x01"
 	checkpointMagic = "troupe\x02\x01"
+	spoolMagic      = "troupe\x03\x01"
 	magicBytes      = len(logMagic)
 	frameHead       = 24
 )

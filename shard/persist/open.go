@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -26,7 +27,7 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{o: o, shards: map[int]*loading{}}
+	l := &loader{o: o, shards: map[int]*loading{}, taken: map[int]*keyspace.Keyspace{}}
 	if err := l.find(names); err != nil {
 		return nil, nil, err
 	}
@@ -41,7 +42,15 @@ func Open(o Options) (*Store, *Restored, error) {
 		return nil, nil, err
 	}
 	s, err := start(o, l.segments, l.end)
-	return s, found, err
+	if err != nil {
+		return nil, nil, err
+	}
+	for n, ks := range l.taken { // the order has no effect
+		if d := found.Shards[n]; d.KS == ks {
+			o.Log.Bring(n, d.Epoch, ks)
+		}
+	}
+	return s, found, s.Sync()
 }
 
 // loader reads checkpoints and the log.
@@ -50,7 +59,8 @@ type loader struct {
 	checkpoints map[int]uint64 // their positions, by shard
 	segments    []segment
 	shards      map[int]*loading
-	end         uint64 // of the log
+	taken       map[int]*keyspace.Keyspace // what Options.Former has returned
+	end         uint64                     // of the log
 	cut         int64
 	progress    progress
 }
@@ -163,6 +173,15 @@ func unfinished(f *frames, err error) error {
 func (l *loader) readLog(found *Restored) error {
 	r := replay.New(l.o.Makers, false)
 	defer r.Close()
+	if r.Parted = l.o.Parted; l.o.Former != nil {
+		r.Former = func(n int, epoch uint64) *keyspace.Keyspace {
+			ks := l.o.Former(n, epoch)
+			if ks != nil {
+				l.taken[n] = ks
+			}
+			return ks
+		}
+	}
 	if len(l.segments) > 0 {
 		l.end = l.segments[0].start
 	}

@@ -73,12 +73,17 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, load fun
 	return err
 }
 
-// Secure makes checkpoints of these shards: the log does not have the data with which they have opened.
+// Secure makes checkpoints of these shards: the log does not have the data with which they have opened. Rewind must never be
+// called with a position from before its end.
 func Secure(ctx context.Context, s *Store, shards []*shard.Handle, load func() uint64) error {
 	s.rounds.one.Lock()
 	defer s.rounds.one.Unlock()
 	for _, h := range shards {
-		if _, _, err := s.checkpoint(ctx, h, load); err != nil && !errors.Is(err, shard.ErrGone) {
+		a, _, err := s.checkpoint(ctx, h, load)
+		if err == nil {
+			_, err = publish(s.o.FS, a)
+		}
+		if err != nil && !errors.Is(err, shard.ErrGone) {
 			return err
 		}
 	}
@@ -100,7 +105,7 @@ func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() u
 			s.o.Log.Remind(id)
 		}
 	}
-	var names []string
+	var made []about
 	done := make([]bool, len(shards))
 	for _, h := range shards {
 		a, size, err := s.checkpoint(ctx, h, load)
@@ -111,8 +116,17 @@ func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() u
 			return 0, 0, err
 		}
 		done[h.Index] = true
-		names = append(names, checkpointName(h.Index, a.Position))
+		made = append(made, a)
 		needed, bytes, keys = min(needed, a.Needed), bytes+size, keys+a.Keys
+	}
+	if s.o.Outlast != nil {
+		if err := s.o.Outlast(ctx); err != nil {
+			return 0, 0, err
+		}
+	}
+	names, err := publish(s.o.FS, made...)
+	if err != nil {
+		return 0, 0, err
 	}
 	for _, h := range shards {
 		moving := false

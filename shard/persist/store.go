@@ -2,6 +2,7 @@ package persist
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -53,6 +54,13 @@ type Options struct {
 	// Full, if not nil, is called when the disk has no room for the log, and when it has some again: writes are to be refused
 	// meanwhile, before they are executed. It must not block.
 	Full func(full bool)
+	// Outlast, if not nil, returns once Rewind will never be called with a position from before the call.
+	Outlast func(context.Context) error
+	// Former, if not nil, returns the data with which the node has taken a shard over that had this epoch before; nil: it is lost.
+	// Open calls it if the process has ended before Secure.
+	Former func(shard int, epoch uint64) *keyspace.Keyspace
+	// Parted makes Open return State.Parted.
+	Parted bool
 	// Segment is the size at which the log begins another segment, in bytes; 0: segmentBytes.
 	Segment int64
 }

@@ -14,7 +14,9 @@ type Replay struct {
 	makers  *keyspace.Makers
 	partial bool
 	// Former returns what a shard had that this node has had last under an epoch, nil: this node does not have that. It may wait.
-	Former   func(n int, epoch uint64) *keyspace.Keyspace
+	Former func(n int, epoch uint64) *keyspace.Keyspace
+	// Parted makes End return State.Parted.
+	Parted   bool
 	workers  workers
 	closed   bool
 	shards   map[int]*shard
@@ -30,7 +32,7 @@ type shard struct {
 	epoch    uint64
 	position uint64 // what the log has up to there is in data
 	missing  bool   // the node has the shard, and its data is still to come, see Put
-	parted   *Data  // what the shard had when it was closed, of a partial log, see Take
+	parted   *Data  // what the shard had when it was closed, see Take
 	arriving *Data  // of the last move, nil: there is none
 	arrived  uint64 // the number of that, 0: it is not complete
 }
@@ -48,6 +50,7 @@ func New(makers *keyspace.Makers, partial bool) *Replay {
 func (r *Replay) Put(n int, d *Data, epoch, position uint64) {
 	s := r.shard(n)
 	r.drop(n, &s.data)
+	r.drop(n, &s.parted)
 	s.data, s.epoch, s.position, s.missing = d, epoch, position, false
 }
 
@@ -94,10 +97,10 @@ func (r *Replay) Arriving() (all []int) {
 // Used returns how many bytes the shards take outside Go's heap. Any goroutine may ask.
 func (r *Replay) Used() int64 { return r.workers.used.Load() }
 
-// Data returns the copy of a shard, nil: it is not there under this epoch. Only functions that Do runs may use it.
-func (r *Replay) Data(n int, epoch uint64) *keyspace.Keyspace {
-	if s := r.shards[n]; s != nil && s.data != nil && s.epoch == epoch {
-		return s.data.KS
+// Data returns the copy of a shard, nil: it is not there under this epoch. Only functions that Do runs may use its keyspace.
+func (r *Replay) Data(n int, epoch uint64) *Data {
+	if s := r.shards[n]; s != nil && s.epoch == epoch {
+		return s.data
 	}
 	return nil
 }
@@ -115,13 +118,10 @@ func (r *Replay) Take(n int) (Shard, error) {
 	} else {
 		s.data, s.missing = nil, true // what its owner may still write is not needed
 	}
-	done := make(chan struct{})
-	r.Do(n, func() {
+	return Shard{Epoch: s.epoch, KS: data.KS}, Wait(r, n, func() {
 		data.Finish()
 		data.forget(&r.workers.used)
-		close(done)
 	})
-	return Shard{Epoch: s.epoch, KS: data.KS}, r.workers.wait(done)
 }
 
 // Part frees the copies of shards that the log's owner has given away under an epoch before the one that now returns.
@@ -165,9 +165,12 @@ func (r *Replay) End() (*State, error) {
 	}
 	r.closed = true
 	r.tidy()
-	all := &State{Shards: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
+	all := &State{Shards: map[int]Shard{}, Parted: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
 	for n, s := range r.shards {
-		if s.parted != nil {
+		if s.parted != nil && r.Parted {
+			s.parted.Finish()
+			all.Parted[n] = Shard{Epoch: s.epoch, KS: s.parted.KS}
+		} else if s.parted != nil {
 			s.parted.KS.Close()
 		}
 		switch {
@@ -237,7 +240,7 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	case changelog.Opened:
 		return r.opened(s, p)
 	case changelog.Closed:
-		if r.partial && s.data != nil {
+		if (r.partial || r.Parted) && s.data != nil {
 			r.drop(p.Shard, &s.parted)
 			s.parted, s.data = s.data, nil
 		}
@@ -291,8 +294,8 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	if err != nil {
 		return err
 	}
-	s.epoch = p.Epoch
-	if o.From == changelog.Kept && s.data != nil {
+	inherited := o.From == changelog.Taken && s.epoch == p.Epoch
+	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Kept || inherited) {
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
@@ -304,7 +307,7 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	case o.From == changelog.Taken, s.arrived == 0 && r.partial:
 		if r.Former != nil && o.From == changelog.Taken {
 			if ks := r.Former(p.Shard, p.Epoch-1); ks != nil {
-				s.data = &Data{KS: ks, in: keyspace.NewImport(ks, r.makers)}
+				s.data = adopt(ks, r.makers)
 			}
 		}
 		s.missing = s.data == nil

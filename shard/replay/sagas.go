@@ -4,19 +4,24 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // prepare keeps a saga's changes until its outcome is known.
 func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
 	parts, err := rec.OwnParts()
-	p := Prepared{Saga: rec.Saga, About: slices.Clone(rec.About), Position: at, Parts: parts}
-	if i, known := r.sagas[rec.Saga]; known { // its record was written again
+	promise(r, Prepared{Saga: rec.Saga, About: slices.Clone(rec.About), Position: at, Parts: parts})
+	return err
+}
+
+// promise adds a prepared saga.
+func promise(r *Replay, p Prepared) {
+	if i, known := r.sagas[p.Saga]; known { // its record was written again
 		r.prepared[i] = Prepared{}
 		r.gone++
 	}
-	r.sagas[rec.Saga] = len(r.prepared)
+	r.sagas[p.Saga] = len(r.prepared)
 	r.prepared = append(r.prepared, p)
-	return err
 }
 
 // conclude makes the changes of a saga that has committed count.
@@ -66,4 +71,20 @@ func (r *Replay) Forget(position uint64) {
 		return 0
 	})
 	r.outcomes = slices.Clone(r.outcomes[n:])
+}
+
+// Settled returns the copy of a shard, to be read until r is used again. It is nil if that is not there under this epoch, if something
+// is still to be carried out, or if a prepared saga has changed the shard: its client may have its reply.
+func Settled(r *Replay, n int, epoch uint64) *keyspace.Keyspace {
+	d := r.Data(n, epoch)
+	if d == nil || !r.workers.idle() || r.workers.err() != nil {
+		return nil
+	}
+	for _, i := range r.sagas { // the order has no effect
+		if slices.ContainsFunc(r.prepared[i].Parts, func(p changelog.Part) bool { return p.Shard == n }) {
+			return nil
+		}
+	}
+	d.Finish()
+	return d.KS
 }

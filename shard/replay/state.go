@@ -32,8 +32,9 @@ type Outcome struct {
 // State is what a log has made of the shards.
 type State struct {
 	Shards   map[int]Shard
-	Prepared []Prepared // in the order of the log
-	Outcomes []Outcome  // likewise
+	Parted   map[int]Shard // what shards had when the node gave them away
+	Prepared []Prepared    // in the order of the log
+	Outcomes []Outcome     // likewise
 }
 
 // Close frees the shards' data.
@@ -42,6 +43,15 @@ func (s *State) Close() {
 		d.KS.Close()
 	}
 	s.Shards = nil
+	s.CloseParted()
+}
+
+// CloseParted frees the data of the shards that were given away.
+func (s *State) CloseParted() {
+	for _, d := range s.Parted { // the order has no effect
+		d.KS.Close()
+	}
+	s.Parted = nil
 }
 
 // Data is a keyspace that is being filled.
@@ -49,6 +59,8 @@ type Data struct {
 	KS *keyspace.Keyspace
 	// Lenient makes operations that do not fit be skipped, as a part of the data is known to be lost.
 	Lenient bool
+	// Unsaved tells that the data has not come whole by the frames that a disk has, see standby.Standby.Save.
+	Unsaved bool
 	in      *keyspace.Import
 	told    int64 // of what it takes, see weigh
 }

@@ -17,10 +17,13 @@ const (
 	frameExact              // shard, epoch, time, position; operations: with them the copy is exact at the position
 	frameForget             // position: outcomes of sagas before it are not needed any more
 	frameDigest             // shard, epoch, slot, digest: what keyspace.Digest says of the slot here
+	// These are on disks only, see Standby.Save.
+	frameSagas // position; records: all that is known of sagas
+	frameOwn   // 0; a frame of a copy that the standby has made of its own shard
 )
 
 // numbers is how many numbers a frame of a kind has.
-var numbers = [...]int{frameRecords: 1, frameBegin: 1, frameData: 1, frameExact: 4, frameForget: 1, frameDigest: 4}
+var numbers = [...]int{frameRecords: 1, frameBegin: 1, frameData: 1, frameExact: 4, frameForget: 1, frameDigest: 4, frameSagas: 1, frameOwn: 1}
 
 const (
 	numberBytes = 8
@@ -57,18 +60,18 @@ func parse(b []byte) (f frame, err error) {
 	for i := range numbers[f.kind] {
 		f.n[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[numberBytes:]
 	}
-	if f.kind != frameRecords && f.kind != frameForget && f.n[0] >= slot.Count {
+	if f.kind != frameRecords && f.kind != frameForget && f.kind != frameSagas && f.n[0] >= slot.Count {
 		return f, errFrame
 	}
 	return f, nil
 }
 
-// Position returns up to which position of the log a frame brings its records, 0: it has none.
-func Position(frame []byte) uint64 {
+// Records returns the records of a frame, and the position at their end; 0: it is another frame.
+func Records(frame []byte) (records []byte, end uint64) {
 	if f, err := parse(frame); err == nil && f.kind == frameRecords {
-		return f.n[0]
+		return f.body, f.n[0]
 	}
-	return 0
+	return nil, 0
 }
 
 func origin(first, slots int, seed uint64) []byte {

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"sync/atomic"
@@ -12,17 +13,25 @@ import (
 
 // Standby is the copy. One goroutine at a time may use it.
 type Standby struct {
-	makers *keyspace.Makers
-	log    *replay.Replay
-	copies map[int]*replay.Data // that are not exact yet
-	err    error
+	makers   *keyspace.Makers
+	log      *replay.Replay
+	copies   map[source]*replay.Data // that are not exact yet
+	saving   *saving                 // nil: no shard is being saved
+	position uint64                  // up to which the log was carried out
+	err      error
 	// Differs is true once a slot was found to differ from the owner's. Any goroutine may read it.
 	Differs atomic.Bool
 }
 
+// source tells of which shard a copy is, and whether the standby has made it itself.
+type source struct {
+	shard int
+	own   bool
+}
+
 // New returns a Standby without shards. Close or Take must follow. former is that of replay.Replay, nil: nothing is there.
 func New(makers *keyspace.Makers, former func(n int, epoch uint64) *keyspace.Keyspace) *Standby {
-	s := &Standby{makers: makers, log: replay.New(makers, true), copies: map[int]*replay.Data{}}
+	s := &Standby{makers: makers, log: replay.New(makers, true), copies: map[source]*replay.Data{}}
 	s.log.Former = former
 	return s
 }
@@ -42,6 +51,7 @@ func (s *Standby) Now(b []byte) (done bool, err error) {
 	}
 	if err == nil {
 		done, err = s.log.Now(f.body, f.n[0])
+		s.position = f.n[0] // if it is not done, Frame comes next
 	}
 	s.err = err
 	return done, err
@@ -55,16 +65,17 @@ func (s *Standby) Frame(b []byte) error {
 	}
 	f, err := parse(b)
 	if err == nil {
-		err = s.do(&f)
+		err = s.do(&f, false)
 	}
 	s.err = err
 	return err
 }
 
-func (s *Standby) do(f *frame) error {
-	n := int(f.n[0])
+func (s *Standby) do(f *frame, own bool) error {
+	n := source{int(f.n[0]), own}
 	switch f.kind {
 	case frameRecords:
+		s.position = f.n[0]
 		if err := s.log.Records(f.body, f.n[0]); err != nil {
 			return err
 		}
@@ -78,21 +89,24 @@ func (s *Standby) do(f *frame) error {
 	case frameForget:
 		s.log.Forget(f.n[0])
 	case frameDigest:
-		s.compare(n, f)
+		s.compare(n.shard, f)
 	case frameData, frameExact:
 		if err := s.fill(n, f); err != nil {
 			return err
 		}
+	default:
+		return errFrame
 	}
 	return s.log.Flush()
 }
 
 // compare compares a slot with the owner's. Its shard may be missing, or be another one by now.
 func (s *Standby) compare(n int, f *frame) {
-	ks, slot, want := s.log.Data(n, f.n[1]), int(f.n[2]), f.n[3]
-	if ks == nil {
+	d := s.log.Data(n, f.n[1])
+	if d == nil {
 		return
 	}
+	ks, slot, want := d.KS, int(f.n[2]), f.n[3]
 	if first, slots, _ := ks.Origin(); slot < first || slot >= first+slots {
 		return
 	}
@@ -104,8 +118,8 @@ func (s *Standby) compare(n int, f *frame) {
 }
 
 // fill carries out operations of a shard's copy.
-func (s *Standby) fill(n int, f *frame) error {
-	d := s.copies[n]
+func (s *Standby) fill(from source, f *frame) error {
+	n, d := from.shard, s.copies[from]
 	if d == nil {
 		return errFrame
 	}
@@ -118,17 +132,39 @@ func (s *Standby) fill(n int, f *frame) error {
 		}
 		s.log.Fill(n, d, int64(f.n[2]), nil)
 		s.log.Put(n, d, f.n[1], f.n[3])
-		delete(s.copies, n)
+		delete(s.copies, from)
 	}
 	return nil
 }
 
 // discard frees a copy that is not exact.
-func (s *Standby) discard(n int) {
+func (s *Standby) discard(n source) {
 	if d := s.copies[n]; d != nil {
-		s.log.Discard(n, d)
+		s.log.Discard(n.shard, d)
 		delete(s.copies, n)
 	}
+}
+
+// abandon gives up all copies that are being made.
+func (s *Standby) abandon() {
+	s.endSaving()
+	for n := range s.copies { // the order has no effect
+		s.discard(n)
+	}
+}
+
+// Inherit is replay.Inherit.
+func (s *Standby) Inherit(from *replay.State, of uint64, epochs map[int]uint64) {
+	replay.Inherit(s.log, from, of, epochs, s.position)
+	s.err = cmp.Or(s.err, s.log.Flush())
+}
+
+// Settled is replay.Settled.
+func (s *Standby) Settled(n int, epoch uint64) *keyspace.Keyspace {
+	if s.err != nil {
+		return nil
+	}
+	return replay.Settled(s.log, n, epoch)
 }
 
 // Has returns the epochs of the shards whose copies are exact.
@@ -139,6 +175,7 @@ func (s *Standby) Hand(n int) (replay.Shard, error) {
 	if s.err != nil {
 		return replay.Shard{}, errors.Join(ErrDamaged, s.err)
 	}
+	s.endSaving()
 	return s.log.Take(n)
 }
 
@@ -158,9 +195,7 @@ func (s *Standby) Arriving() []int { return s.log.Arriving() }
 
 // Close frees the copy. It does nothing after Take.
 func (s *Standby) Close() {
-	for n := range s.copies { // the order has no effect
-		s.discard(n)
-	}
+	s.abandon()
 	s.log.Close()
 }
 
@@ -173,9 +208,7 @@ func (s *Standby) Take() (*replay.State, error) {
 		s.Close()
 		return nil, errors.Join(ErrDamaged, s.err)
 	}
-	for n := range s.copies { // the order has no effect
-		s.discard(n)
-	}
+	s.abandon()
 	all, err := s.log.End()
 	if err != nil {
 		return nil, errors.Join(ErrDamaged, err)

@@ -53,6 +53,8 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Raise
 	//	*CatalogEntry_Rest
 	//	*CatalogEntry_HandOver
+	//	*CatalogEntry_Mark
+	//	*CatalogEntry_Rewind
 	//	*CatalogEntry_SettingsSwap
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
@@ -319,6 +321,24 @@ func (x *CatalogEntry) GetHandOver() *CatalogHandOver {
 	return nil
 }
 
+func (x *CatalogEntry) GetMark() *CatalogMark {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Mark); ok {
+			return x.Mark
+		}
+	}
+	return nil
+}
+
+func (x *CatalogEntry) GetRewind() *CatalogRewind {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Rewind); ok {
+			return x.Rewind
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetSettingsSwap() *CatalogSettingsSwap {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_SettingsSwap); ok {
@@ -428,6 +448,14 @@ type CatalogEntry_HandOver struct {
 	HandOver *CatalogHandOver `protobuf:"bytes,24,opt,name=hand_over,json=handOver,proto3,oneof"`
 }
 
+type CatalogEntry_Mark struct {
+	Mark *CatalogMark `protobuf:"bytes,40,opt,name=mark,proto3,oneof"`
+}
+
+type CatalogEntry_Rewind struct {
+	Rewind *CatalogRewind `protobuf:"bytes,41,opt,name=rewind,proto3,oneof"`
+}
+
 type CatalogEntry_SettingsSwap struct {
 	SettingsSwap *CatalogSettingsSwap `protobuf:"bytes,60,opt,name=settings_swap,json=settingsSwap,proto3,oneof"`
 }
@@ -479,6 +507,10 @@ func (*CatalogEntry_Raise) isCatalogEntry_Change() {}
 func (*CatalogEntry_Rest) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_HandOver) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Mark) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Rewind) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 
@@ -629,7 +661,15 @@ type CatalogJoin struct {
 	// still serve, and must be down first.
 	Ended uint64 `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// The data of its shards that is on its disk.
-	Kept          []*CatalogKept `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
+	Kept []*CatalogKept `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
+	// The processes of other members whose logs its disk has copies of.
+	Stored []uint32 `protobuf:"varint,40,rep,packed,name=stored,proto3" json:"stored,omitempty"`
+	// Names this start of its machine; 0: not known.
+	Boot uint64 `protobuf:"varint,41,opt,name=boot,proto3" json:"boot,omitempty"`
+	// The incarnation of the last process that has made all of its log durable before it ended.
+	Closed uint64 `protobuf:"varint,42,opt,name=closed,proto3" json:"closed,omitempty"`
+	// The position at which it has cut off the log of its last process, as it was told to.
+	Rewound       uint64 `protobuf:"varint,43,opt,name=rewound,proto3" json:"rewound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -706,6 +746,204 @@ func (x *CatalogJoin) GetKept() []*CatalogKept {
 	return nil
 }
 
+func (x *CatalogJoin) GetStored() []uint32 {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *CatalogJoin) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+func (x *CatalogJoin) GetClosed() uint64 {
+	if x != nil {
+		return x.Closed
+	}
+	return 0
+}
+
+func (x *CatalogJoin) GetRewound() uint64 {
+	if x != nil {
+		return x.Rewound
+	}
+	return 0
+}
+
+// CatalogMark is one moment in the logs of all processes, up to which all disks have them.
+type CatalogMark struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Marks are counted. In an entry this is the number of the mark before.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The sum of the epochs of all shards. The mark is of no use once that has changed.
+	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
+	// None: there is no such moment.
+	Positions     []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogMark) Reset() {
+	*x = CatalogMark{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogMark) ProtoMessage() {}
+
+func (x *CatalogMark) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogMark.ProtoReflect.Descriptor instead.
+func (*CatalogMark) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CatalogMark) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *CatalogMark) GetLayout() uint64 {
+	if x != nil {
+		return x.Layout
+	}
+	return 0
+}
+
+func (x *CatalogMark) GetPositions() []*CatalogPosition {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+type CatalogPosition struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Process  uint32                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`
+	Position uint64                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
+	// As in CatalogJoin.
+	Boot          uint64 `protobuf:"varint,3,opt,name=boot,proto3" json:"boot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogPosition) Reset() {
+	*x = CatalogPosition{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogPosition) ProtoMessage() {}
+
+func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogPosition.ProtoReflect.Descriptor instead.
+func (*CatalogPosition) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CatalogPosition) GetProcess() uint32 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *CatalogPosition) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *CatalogPosition) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+// CatalogRewind: all members are down, and one has lost its power. All logs end at the mark with this number.
+type CatalogRewind struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mark          uint64                 `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogRewind) Reset() {
+	*x = CatalogRewind{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogRewind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogRewind) ProtoMessage() {}
+
+func (x *CatalogRewind) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogRewind.ProtoReflect.Descriptor instead.
+func (*CatalogRewind) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CatalogRewind) GetMark() uint64 {
+	if x != nil {
+		return x.Mark
+	}
+	return 0
+}
+
 type CatalogKept struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -719,7 +957,7 @@ type CatalogKept struct {
 
 func (x *CatalogKept) Reset() {
 	*x = CatalogKept{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +969,7 @@ func (x *CatalogKept) String() string {
 func (*CatalogKept) ProtoMessage() {}
 
 func (x *CatalogKept) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +982,7 @@ func (x *CatalogKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKept.ProtoReflect.Descriptor instead.
 func (*CatalogKept) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CatalogKept) GetShard() uint32 {
@@ -784,7 +1022,7 @@ type CatalogDown struct {
 
 func (x *CatalogDown) Reset() {
 	*x = CatalogDown{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +1034,7 @@ func (x *CatalogDown) String() string {
 func (*CatalogDown) ProtoMessage() {}
 
 func (x *CatalogDown) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +1047,7 @@ func (x *CatalogDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDown.ProtoReflect.Descriptor instead.
 func (*CatalogDown) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CatalogDown) GetId() []byte {
@@ -869,7 +1107,7 @@ type CatalogUp struct {
 
 func (x *CatalogUp) Reset() {
 	*x = CatalogUp{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +1119,7 @@ func (x *CatalogUp) String() string {
 func (*CatalogUp) ProtoMessage() {}
 
 func (x *CatalogUp) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +1132,7 @@ func (x *CatalogUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUp.ProtoReflect.Descriptor instead.
 func (*CatalogUp) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CatalogUp) GetId() []byte {
@@ -943,7 +1181,7 @@ type CatalogLeaving struct {
 
 func (x *CatalogLeaving) Reset() {
 	*x = CatalogLeaving{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1193,7 @@ func (x *CatalogLeaving) String() string {
 func (*CatalogLeaving) ProtoMessage() {}
 
 func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1206,7 @@ func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeaving.ProtoReflect.Descriptor instead.
 func (*CatalogLeaving) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatalogLeaving) GetId() []byte {
@@ -996,7 +1234,7 @@ type CatalogStay struct {
 
 func (x *CatalogStay) Reset() {
 	*x = CatalogStay{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1246,7 @@ func (x *CatalogStay) String() string {
 func (*CatalogStay) ProtoMessage() {}
 
 func (x *CatalogStay) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1259,7 @@ func (x *CatalogStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStay.ProtoReflect.Descriptor instead.
 func (*CatalogStay) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CatalogStay) GetId() []byte {
@@ -1048,7 +1286,7 @@ type CatalogLeft struct {
 
 func (x *CatalogLeft) Reset() {
 	*x = CatalogLeft{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1298,7 @@ func (x *CatalogLeft) String() string {
 func (*CatalogLeft) ProtoMessage() {}
 
 func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1311,7 @@ func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeft.ProtoReflect.Descriptor instead.
 func (*CatalogLeft) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatalogLeft) GetId() []byte {
@@ -1097,7 +1335,7 @@ type CatalogForget struct {
 
 func (x *CatalogForget) Reset() {
 	*x = CatalogForget{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1347,7 @@ func (x *CatalogForget) String() string {
 func (*CatalogForget) ProtoMessage() {}
 
 func (x *CatalogForget) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1360,7 @@ func (x *CatalogForget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogForget.ProtoReflect.Descriptor instead.
 func (*CatalogForget) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatalogForget) GetId() []byte {
@@ -1166,7 +1404,7 @@ type CatalogMoveBegin struct {
 
 func (x *CatalogMoveBegin) Reset() {
 	*x = CatalogMoveBegin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1416,7 @@ func (x *CatalogMoveBegin) String() string {
 func (*CatalogMoveBegin) ProtoMessage() {}
 
 func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1429,7 @@ func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveBegin.ProtoReflect.Descriptor instead.
 func (*CatalogMoveBegin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CatalogMoveBegin) GetShard() uint32 {
@@ -1225,7 +1463,7 @@ type CatalogMoveCommit struct {
 
 func (x *CatalogMoveCommit) Reset() {
 	*x = CatalogMoveCommit{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1475,7 @@ func (x *CatalogMoveCommit) String() string {
 func (*CatalogMoveCommit) ProtoMessage() {}
 
 func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1488,7 @@ func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveCommit.ProtoReflect.Descriptor instead.
 func (*CatalogMoveCommit) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CatalogMoveCommit) GetShard() uint32 {
@@ -1277,7 +1515,7 @@ type CatalogMoveAbort struct {
 
 func (x *CatalogMoveAbort) Reset() {
 	*x = CatalogMoveAbort{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1527,7 @@ func (x *CatalogMoveAbort) String() string {
 func (*CatalogMoveAbort) ProtoMessage() {}
 
 func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1540,7 @@ func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveAbort.ProtoReflect.Descriptor instead.
 func (*CatalogMoveAbort) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogMoveAbort) GetShard() uint32 {
@@ -1329,7 +1567,7 @@ type CatalogSettings struct {
 
 func (x *CatalogSettings) Reset() {
 	*x = CatalogSettings{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1579,7 @@ func (x *CatalogSettings) String() string {
 func (*CatalogSettings) ProtoMessage() {}
 
 func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1592,7 @@ func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettings.ProtoReflect.Descriptor instead.
 func (*CatalogSettings) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
@@ -1376,7 +1614,7 @@ type CatalogSettingsSwap struct {
 
 func (x *CatalogSettingsSwap) Reset() {
 	*x = CatalogSettingsSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1626,7 @@ func (x *CatalogSettingsSwap) String() string {
 func (*CatalogSettingsSwap) ProtoMessage() {}
 
 func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1639,7 @@ func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
 func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
@@ -1428,7 +1666,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1678,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1691,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -1479,7 +1717,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1729,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1742,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -1522,7 +1760,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1772,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1785,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 // CatalogFunctionSwap replaces the libraries of functions, if they are still of this version.
@@ -1564,7 +1802,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1814,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1827,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -1626,7 +1864,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1876,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1889,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -1687,7 +1925,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1937,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1950,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -1748,7 +1986,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +1998,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +2011,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -1814,7 +2052,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2064,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2077,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -1860,7 +2098,7 @@ type CatalogProcess struct {
 
 func (x *CatalogProcess) Reset() {
 	*x = CatalogProcess{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2110,7 @@ func (x *CatalogProcess) String() string {
 func (*CatalogProcess) ProtoMessage() {}
 
 func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2123,7 @@ func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogProcess.ProtoReflect.Descriptor instead.
 func (*CatalogProcess) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogProcess) GetId() []byte {
@@ -1917,7 +2155,7 @@ type CatalogCopyAdd struct {
 
 func (x *CatalogCopyAdd) Reset() {
 	*x = CatalogCopyAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2167,7 @@ func (x *CatalogCopyAdd) String() string {
 func (*CatalogCopyAdd) ProtoMessage() {}
 
 func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2180,7 @@ func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyAdd.ProtoReflect.Descriptor instead.
 func (*CatalogCopyAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogCopyAdd) GetOwner() *CatalogProcess {
@@ -1987,7 +2225,7 @@ type CatalogCopyDrop struct {
 
 func (x *CatalogCopyDrop) Reset() {
 	*x = CatalogCopyDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2237,7 @@ func (x *CatalogCopyDrop) String() string {
 func (*CatalogCopyDrop) ProtoMessage() {}
 
 func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2250,7 @@ func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopyDrop.ProtoReflect.Descriptor instead.
 func (*CatalogCopyDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogCopyDrop) GetOwner() *CatalogProcess {
@@ -2057,7 +2295,7 @@ type CatalogCovered struct {
 
 func (x *CatalogCovered) Reset() {
 	*x = CatalogCovered{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2307,7 @@ func (x *CatalogCovered) String() string {
 func (*CatalogCovered) ProtoMessage() {}
 
 func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2320,7 @@ func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCovered.ProtoReflect.Descriptor instead.
 func (*CatalogCovered) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogCovered) GetOwner() *CatalogProcess {
@@ -2123,7 +2361,7 @@ type CatalogTakeOver struct {
 
 func (x *CatalogTakeOver) Reset() {
 	*x = CatalogTakeOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2373,7 @@ func (x *CatalogTakeOver) String() string {
 func (*CatalogTakeOver) ProtoMessage() {}
 
 func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2386,7 @@ func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeOver.ProtoReflect.Descriptor instead.
 func (*CatalogTakeOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogTakeOver) GetDead() *CatalogProcess {
@@ -2204,7 +2442,7 @@ type CatalogRaise struct {
 
 func (x *CatalogRaise) Reset() {
 	*x = CatalogRaise{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2454,7 @@ func (x *CatalogRaise) String() string {
 func (*CatalogRaise) ProtoMessage() {}
 
 func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2467,7 @@ func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaise.ProtoReflect.Descriptor instead.
 func (*CatalogRaise) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogRaise) GetLevel() uint32 {
@@ -2260,7 +2498,7 @@ type CatalogRest struct {
 
 func (x *CatalogRest) Reset() {
 	*x = CatalogRest{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2510,7 @@ func (x *CatalogRest) String() string {
 func (*CatalogRest) ProtoMessage() {}
 
 func (x *CatalogRest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2523,7 @@ func (x *CatalogRest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRest.ProtoReflect.Descriptor instead.
 func (*CatalogRest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogRest) GetProcess() *CatalogProcess {
@@ -2327,7 +2565,7 @@ type CatalogHandOver struct {
 
 func (x *CatalogHandOver) Reset() {
 	*x = CatalogHandOver{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2577,7 @@ func (x *CatalogHandOver) String() string {
 func (*CatalogHandOver) ProtoMessage() {}
 
 func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2590,7 @@ func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogHandOver.ProtoReflect.Descriptor instead.
 func (*CatalogHandOver) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogHandOver) GetOwner() *CatalogProcess {
@@ -2400,7 +2638,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2650,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2663,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2453,7 +2691,7 @@ type CatalogOwner struct {
 
 func (x *CatalogOwner) Reset() {
 	*x = CatalogOwner{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2703,7 @@ func (x *CatalogOwner) String() string {
 func (*CatalogOwner) ProtoMessage() {}
 
 func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2716,7 @@ func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogOwner.ProtoReflect.Descriptor instead.
 func (*CatalogOwner) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogOwner) GetShard() uint32 {
@@ -2535,14 +2773,18 @@ type CatalogMember struct {
 	// See CatalogRest.
 	Resting bool `protobuf:"varint,24,opt,name=resting,proto3" json:"resting,omitempty"`
 	// It votes, and never has shards or copies.
-	Witness       bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
+	Witness bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
+	// The member whose disk has a copy of its log, from a process that has ended.
+	StoredAt uint32 `protobuf:"varint,40,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
+	// Where the log of its process ends, see CatalogRewind; 0: it is not cut off.
+	Rewind        uint64 `protobuf:"varint,41,opt,name=rewind,proto3" json:"rewind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2554,7 +2796,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2567,7 +2809,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -2752,6 +2994,20 @@ func (x *CatalogMember) GetWitness() bool {
 	return false
 }
 
+func (x *CatalogMember) GetStoredAt() uint32 {
+	if x != nil {
+		return x.StoredAt
+	}
+	return 0
+}
+
+func (x *CatalogMember) GetRewind() uint64 {
+	if x != nil {
+		return x.Rewind
+	}
+	return 0
+}
+
 // CatalogAnnounced is what clients are told in place of a member's own address and ports.
 type CatalogAnnounced struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2766,7 +3022,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +3034,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2791,7 +3047,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -2839,7 +3095,7 @@ type CatalogCopy struct {
 
 func (x *CatalogCopy) Reset() {
 	*x = CatalogCopy{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2851,7 +3107,7 @@ func (x *CatalogCopy) String() string {
 func (*CatalogCopy) ProtoMessage() {}
 
 func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2864,7 +3120,7 @@ func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCopy.ProtoReflect.Descriptor instead.
 func (*CatalogCopy) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogCopy) GetMember() uint32 {
@@ -2897,14 +3153,16 @@ type CatalogShard struct {
 	Taken uint32 `protobuf:"varint,10,opt,name=taken,proto3" json:"taken,omitempty"`
 	Bare  bool   `protobuf:"varint,11,opt,name=bare,proto3" json:"bare,omitempty"`
 	// The member that is to have it back after its rest.
-	Home          uint32 `protobuf:"varint,12,opt,name=home,proto3" json:"home,omitempty"`
+	Home uint32 `protobuf:"varint,12,opt,name=home,proto3" json:"home,omitempty"`
+	// Of a bare shard: the processes whose copies have it all the same.
+	Holders       []uint32 `protobuf:"varint,40,rep,packed,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3174,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3187,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogShard) GetOwner() uint32 {
@@ -3016,6 +3274,13 @@ func (x *CatalogShard) GetHome() uint32 {
 	return 0
 }
 
+func (x *CatalogShard) GetHolders() []uint32 {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
 // CatalogSnapshot is the whole state. Everything repeated is sorted.
 type CatalogSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3045,13 +3310,14 @@ type CatalogSnapshot struct {
 	Level uint32 `protobuf:"varint,18,opt,name=level,proto3" json:"level,omitempty"`
 	// The last takeovers, the latest last.
 	Takeovers     []*CatalogTakeover `protobuf:"bytes,19,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
+	Mark          *CatalogMark       `protobuf:"bytes,40,opt,name=mark,proto3" json:"mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3329,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3342,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3219,6 +3485,13 @@ func (x *CatalogSnapshot) GetTakeovers() []*CatalogTakeover {
 	return nil
 }
 
+func (x *CatalogSnapshot) GetMark() *CatalogMark {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
 // CatalogTakeover is a takeover as people are told of it.
 type CatalogTakeover struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3233,7 +3506,7 @@ type CatalogTakeover struct {
 
 func (x *CatalogTakeover) Reset() {
 	*x = CatalogTakeover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3518,7 @@ func (x *CatalogTakeover) String() string {
 func (*CatalogTakeover) ProtoMessage() {}
 
 func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3531,7 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
 func (*CatalogTakeover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogTakeover) GetFrom() uint32 {
@@ -3304,14 +3577,16 @@ type CatalogFormer struct {
 	// The process that was taken over with it, under whose number it is answered for; 0: none.
 	As uint32 `protobuf:"varint,3,opt,name=as,proto3" json:"as,omitempty"`
 	// The process in whose log its promises were taken over; 0: the member has them from its disk.
-	Log           uint32 `protobuf:"varint,4,opt,name=log,proto3" json:"log,omitempty"`
+	Log uint32 `protobuf:"varint,4,opt,name=log,proto3" json:"log,omitempty"`
+	// As in CatalogMember.
+	Rewind        uint64 `protobuf:"varint,40,opt,name=rewind,proto3" json:"rewind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogFormer) Reset() {
 	*x = CatalogFormer{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3598,7 @@ func (x *CatalogFormer) String() string {
 func (*CatalogFormer) ProtoMessage() {}
 
 func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3611,7 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
 func (*CatalogFormer) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogFormer) GetProcess() uint32 {
@@ -3367,11 +3642,18 @@ func (x *CatalogFormer) GetLog() uint32 {
 	return 0
 }
 
+func (x *CatalogFormer) GetRewind() uint64 {
+	if x != nil {
+		return x.Rewind
+	}
+	return 0
+}
+
 var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa8\v\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x8a\f\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -3402,7 +3684,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\ttake_over\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogTakeOverH\x00R\btakeOver\x12/\n" +
 	"\x05raise\x18\x16 \x01(\v2\x17.troupe.v1.CatalogRaiseH\x00R\x05raise\x12,\n" +
 	"\x04rest\x18\x17 \x01(\v2\x16.troupe.v1.CatalogRestH\x00R\x04rest\x129\n" +
-	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOver\x12E\n" +
+	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOver\x12,\n" +
+	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkH\x00R\x04mark\x122\n" +
+	"\x06rewind\x18) \x01(\v2\x18.troupe.v1.CatalogRewindH\x00R\x06rewind\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwapB\b\n" +
 	"\x06change\"\xdc\x01\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
@@ -3414,14 +3698,28 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xf0\x01\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xce\x02\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x121\n" +
 	"\x06claims\x18\x04 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12*\n" +
-	"\x04kept\x18\x06 \x03(\v2\x16.troupe.v1.CatalogKeptR\x04kept\"M\n" +
+	"\x04kept\x18\x06 \x03(\v2\x16.troupe.v1.CatalogKeptR\x04kept\x12\x16\n" +
+	"\x06stored\x18( \x03(\rR\x06stored\x12\x12\n" +
+	"\x04boot\x18) \x01(\x04R\x04boot\x12\x16\n" +
+	"\x06closed\x18* \x01(\x04R\x06closed\x12\x18\n" +
+	"\arewound\x18+ \x01(\x04R\arewound\"w\n" +
+	"\vCatalogMark\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
+	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"[\n" +
+	"\x0fCatalogPosition\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\rR\aprocess\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\x04R\bposition\x12\x12\n" +
+	"\x04boot\x18\x03 \x01(\x04R\x04boot\"#\n" +
+	"\rCatalogRewind\x12\x12\n" +
+	"\x04mark\x18\x01 \x01(\x04R\x04mark\"M\n" +
 	"\vCatalogKept\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -3534,7 +3832,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
 	"\fCatalogOwner\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xd6\x05\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\x8b\x06\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -3567,7 +3865,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06copies\x18\x16 \x03(\v2\x16.troupe.v1.CatalogCopyR\x06copies\x12\x16\n" +
 	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12\x18\n" +
 	"\aresting\x18\x18 \x01(\bR\aresting\x12\x18\n" +
-	"\awitness\x18\x19 \x01(\bR\awitness\"\x99\x01\n" +
+	"\awitness\x18\x19 \x01(\bR\awitness\x12\x1b\n" +
+	"\tstored_at\x18( \x01(\rR\bstoredAt\x12\x16\n" +
+	"\x06rewind\x18) \x01(\x04R\x06rewind\"\x99\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
@@ -3578,7 +3878,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"?\n" +
 	"\vCatalogCopy\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x18\n" +
-	"\aprocess\x18\x02 \x01(\rR\aprocess\"\x96\x02\n" +
+	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xb0\x02\n" +
 	"\fCatalogShard\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\rR\x05owner\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
@@ -3592,7 +3892,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05taken\x18\n" +
 	" \x01(\rR\x05taken\x12\x12\n" +
 	"\x04bare\x18\v \x01(\bR\x04bare\x12\x12\n" +
-	"\x04home\x18\f \x01(\rR\x04home\"\xd8\x05\n" +
+	"\x04home\x18\f \x01(\rR\x04home\x12\x18\n" +
+	"\aholders\x18( \x03(\rR\aholders\"\x84\x06\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -3618,18 +3919,20 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\aprocess\x18\x10 \x01(\rR\aprocess\x120\n" +
 	"\x06former\x18\x11 \x03(\v2\x18.troupe.v1.CatalogFormerR\x06former\x12\x14\n" +
 	"\x05level\x18\x12 \x01(\rR\x05level\x128\n" +
-	"\ttakeovers\x18\x13 \x03(\v2\x1a.troupe.v1.CatalogTakeoverR\ttakeovers\"u\n" +
+	"\ttakeovers\x18\x13 \x03(\v2\x1a.troupe.v1.CatalogTakeoverR\ttakeovers\x12*\n" +
+	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkR\x04mark\"u\n" +
 	"\x0fCatalogTakeover\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x16\n" +
 	"\x06silent\x18\x04 \x01(\x03R\x06silent\x12\x16\n" +
-	"\x06shards\x18\x05 \x01(\rR\x06shards\"c\n" +
+	"\x06shards\x18\x05 \x01(\rR\x06shards\"{\n" +
 	"\rCatalogFormer\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\rR\aprocess\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\rR\x06member\x12\x0e\n" +
 	"\x02as\x18\x03 \x01(\rR\x02as\x12\x10\n" +
-	"\x03log\x18\x04 \x01(\rR\x03logB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
+	"\x03log\x18\x04 \x01(\rR\x03log\x12\x16\n" +
+	"\x06rewind\x18( \x01(\x04R\x06rewindB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
 
 var (
 	file_troupe_v1_catalog_proto_rawDescOnce sync.Once
@@ -3643,119 +3946,126 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),        // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),    // 1: troupe.v1.CatalogBootstrap
 	(*CatalogLead)(nil),         // 2: troupe.v1.CatalogLead
 	(*CatalogJoin)(nil),         // 3: troupe.v1.CatalogJoin
-	(*CatalogKept)(nil),         // 4: troupe.v1.CatalogKept
-	(*CatalogDown)(nil),         // 5: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),           // 6: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),      // 7: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),         // 8: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),         // 9: troupe.v1.CatalogLeft
-	(*CatalogForget)(nil),       // 10: troupe.v1.CatalogForget
-	(*CatalogMoveBegin)(nil),    // 11: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),   // 12: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),    // 13: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),     // 14: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil), // 15: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),      // 16: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),   // 17: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),  // 18: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil), // 19: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),    // 20: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),      // 21: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),     // 22: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),      // 23: troupe.v1.CatalogBalance
-	(*CatalogProcess)(nil),      // 24: troupe.v1.CatalogProcess
-	(*CatalogCopyAdd)(nil),      // 25: troupe.v1.CatalogCopyAdd
-	(*CatalogCopyDrop)(nil),     // 26: troupe.v1.CatalogCopyDrop
-	(*CatalogCovered)(nil),      // 27: troupe.v1.CatalogCovered
-	(*CatalogTakeOver)(nil),     // 28: troupe.v1.CatalogTakeOver
-	(*CatalogRaise)(nil),        // 29: troupe.v1.CatalogRaise
-	(*CatalogRest)(nil),         // 30: troupe.v1.CatalogRest
-	(*CatalogHandOver)(nil),     // 31: troupe.v1.CatalogHandOver
-	(*CatalogKeys)(nil),         // 32: troupe.v1.CatalogKeys
-	(*CatalogOwner)(nil),        // 33: troupe.v1.CatalogOwner
-	(*CatalogMember)(nil),       // 34: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),    // 35: troupe.v1.CatalogAnnounced
-	(*CatalogCopy)(nil),         // 36: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),        // 37: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),     // 38: troupe.v1.CatalogSnapshot
-	(*CatalogTakeover)(nil),     // 39: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),       // 40: troupe.v1.CatalogFormer
+	(*CatalogMark)(nil),         // 4: troupe.v1.CatalogMark
+	(*CatalogPosition)(nil),     // 5: troupe.v1.CatalogPosition
+	(*CatalogRewind)(nil),       // 6: troupe.v1.CatalogRewind
+	(*CatalogKept)(nil),         // 7: troupe.v1.CatalogKept
+	(*CatalogDown)(nil),         // 8: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),           // 9: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),      // 10: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),         // 11: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),         // 12: troupe.v1.CatalogLeft
+	(*CatalogForget)(nil),       // 13: troupe.v1.CatalogForget
+	(*CatalogMoveBegin)(nil),    // 14: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),   // 15: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),    // 16: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),     // 17: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil), // 18: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),      // 19: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),   // 20: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),  // 21: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil), // 22: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),    // 23: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),      // 24: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),     // 25: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),      // 26: troupe.v1.CatalogBalance
+	(*CatalogProcess)(nil),      // 27: troupe.v1.CatalogProcess
+	(*CatalogCopyAdd)(nil),      // 28: troupe.v1.CatalogCopyAdd
+	(*CatalogCopyDrop)(nil),     // 29: troupe.v1.CatalogCopyDrop
+	(*CatalogCovered)(nil),      // 30: troupe.v1.CatalogCovered
+	(*CatalogTakeOver)(nil),     // 31: troupe.v1.CatalogTakeOver
+	(*CatalogRaise)(nil),        // 32: troupe.v1.CatalogRaise
+	(*CatalogRest)(nil),         // 33: troupe.v1.CatalogRest
+	(*CatalogHandOver)(nil),     // 34: troupe.v1.CatalogHandOver
+	(*CatalogKeys)(nil),         // 35: troupe.v1.CatalogKeys
+	(*CatalogOwner)(nil),        // 36: troupe.v1.CatalogOwner
+	(*CatalogMember)(nil),       // 37: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),    // 38: troupe.v1.CatalogAnnounced
+	(*CatalogCopy)(nil),         // 39: troupe.v1.CatalogCopy
+	(*CatalogShard)(nil),        // 40: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),     // 41: troupe.v1.CatalogSnapshot
+	(*CatalogTakeover)(nil),     // 42: troupe.v1.CatalogTakeover
+	(*CatalogFormer)(nil),       // 43: troupe.v1.CatalogFormer
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
 	2,  // 1: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
 	3,  // 2: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	5,  // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	6,  // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	7,  // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	8,  // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	9,  // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	10, // 8: troupe.v1.CatalogEntry.forget:type_name -> troupe.v1.CatalogForget
-	11, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	12, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	13, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	14, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	17, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	18, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	19, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	23, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	25, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
-	26, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
-	27, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
-	28, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
-	29, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
-	30, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
-	31, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
-	15, // 24: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	34, // 25: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	16, // 26: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	34, // 27: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	32, // 28: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	16, // 29: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	4,  // 30: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
-	32, // 31: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	32, // 32: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
-	33, // 33: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
-	16, // 34: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	16, // 35: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	16, // 36: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 37: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	21, // 38: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	22, // 39: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	24, // 40: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
-	24, // 41: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
-	4,  // 42: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
-	24, // 43: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
-	24, // 44: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
-	24, // 45: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
-	4,  // 46: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
-	24, // 47: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
-	24, // 48: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
-	32, // 49: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
-	24, // 50: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
-	24, // 51: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
-	24, // 52: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
-	24, // 53: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
-	4,  // 54: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
-	35, // 55: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	36, // 56: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	34, // 57: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	37, // 58: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	16, // 59: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 60: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	40, // 61: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	39, // 62: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	8,  // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	9,  // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	10, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	11, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	12, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	13, // 8: troupe.v1.CatalogEntry.forget:type_name -> troupe.v1.CatalogForget
+	14, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	15, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	16, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	17, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	20, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	21, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	22, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	26, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	28, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
+	29, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
+	30, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
+	31, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
+	32, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
+	33, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
+	34, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
+	4,  // 24: troupe.v1.CatalogEntry.mark:type_name -> troupe.v1.CatalogMark
+	6,  // 25: troupe.v1.CatalogEntry.rewind:type_name -> troupe.v1.CatalogRewind
+	18, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	37, // 27: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	19, // 28: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	37, // 29: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	35, // 30: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	19, // 31: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
+	7,  // 32: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
+	5,  // 33: troupe.v1.CatalogMark.positions:type_name -> troupe.v1.CatalogPosition
+	35, // 34: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	35, // 35: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 36: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
+	19, // 37: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	19, // 38: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	19, // 39: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 40: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	24, // 41: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 42: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	27, // 43: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 44: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
+	7,  // 45: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
+	27, // 46: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 47: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
+	27, // 48: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
+	7,  // 49: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
+	27, // 50: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
+	27, // 51: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
+	35, // 52: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
+	27, // 53: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
+	27, // 54: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
+	27, // 55: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 56: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
+	7,  // 57: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
+	38, // 58: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	39, // 59: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
+	37, // 60: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	40, // 61: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	19, // 62: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	23, // 63: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	43, // 64: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
+	42, // 65: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
+	4,  // 66: troupe.v1.CatalogSnapshot.mark:type_name -> troupe.v1.CatalogMark
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -3788,6 +4098,8 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Raise)(nil),
 		(*CatalogEntry_Rest)(nil),
 		(*CatalogEntry_HandOver)(nil),
+		(*CatalogEntry_Mark)(nil),
+		(*CatalogEntry_Rewind)(nil),
 		(*CatalogEntry_SettingsSwap)(nil),
 	}
 	type x struct{}
@@ -3796,7 +4108,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,9 @@
+package clock
+
+import "syscall"
+
+// Boot names this start of the machine, "": the system does not tell.
+func Boot() string {
+	name, _ := syscall.Sysctl("kern.bootsessionuuid")
+	return name
+}

@@ -1,0 +1,57 @@
+package robustness
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// TestReadsOfCopies: after READONLY a node answers from its copy what the owner would, and after READWRITE it does not.
+func TestReadsOfCopies(t *testing.T) {
+	t.Parallel()
+	c := copied(t, 2)
+	owner, key := c.nodes[0].client(1), c.keyOf(c.nodes[0], "k")
+	reader := redis.NewClient(&redis.Options{Addr: c.nodes[1].slotsAddr(), PoolSize: 1, ReadTimeout: hangLimit})
+	defer reader.Close()
+	do := func(at *redis.Client, command string) string {
+		var args []any
+		for word := range strings.FieldsSeq(strings.ReplaceAll(command, "@", key)) {
+			args = append(args, word)
+		}
+		return fmt.Sprint(at.Do(t.Context(), args...).Result())
+	}
+	count := func() string { return infoField(t, c.nodes[1].addr(), "troupe_reads_of_copies") }
+	for _, one := range []struct {
+		mode, write, read string
+		copy              bool
+	}{
+		{"READONLY", "DEL @", "GET @", true},
+		{"READONLY", "SET @ v EX 1000", "GET @", true},
+		{"READONLY", "SET @ v", "HGET @ f", true},
+		{"READONLY", "HSET @ f v", "HGET @ f", true},
+		{"READONLY", "ZADD @ 2 b 1 a", "ZRANGE @ 0 -1 WITHSCORES", true},
+		{"READONLY", "SETRANGE @ 100000 v", "STRLEN @", false},
+		{"READWRITE", "SET @ v", "GET @", false},
+	} {
+		do(reader, one.mode)
+		do(owner, "DEL @")
+		do(owner, one.write)
+		c.await(fmt.Sprint(one), func() string {
+			before := count()
+			if got, want := do(reader, one.read), do(owner, one.read); got != want || (count() != before) != one.copy {
+				return fmt.Sprintf("%s for %s, after %s reads of copies", got, want, before)
+			}
+			return ""
+		})
+	}
+	for command, want := range map[string]string{ // there are no disks
+		"WAITAOF 1 0 0": "appendonly is disabled", "WAITAOF 2 0 0": "between 0 and 1", "WAITAOF 0 -1 0": "must be positive",
+		"WAITAOF 0 0 -1": "timeout is negative", "WAITAOF 0 0 0": "[0 0]", "WAITAOF 0 1 50": "[0 0]",
+	} {
+		if got := do(owner, command); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
+// without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
+
+// LevelOfHolders is the first one at which shards have holders.
+const LevelOfHolders = 4
+
+type holders = [directory.MaxCopies - 1]directory.Process
+
+// shared returns the holders of a shard that heir takes over.
+func shared(s *State, p *shard, dead, heir *Member) (all holders) {
+	for i, c := range heir.Copies {
+		if s.level >= LevelOfHolders && slices.Contains(dead.Copies[:], c) && p.In(c.Process) {
+			all[i] = c.Process
+		}
+	}
+	return all
+}
+
+// hold notes that a copy of the owner's log has these shards, and tells whether that is news.
+func hold(s *State, owner *Member, by directory.Process, has map[int]bool) (news bool) {
+	for i := range has { // the order has no effect
+		p := &s.shards[i]
+		if free := slices.Index(p.Holders[:], 0); s.level >= LevelOfHolders && !p.In(by) && free >= 0 {
+			p.Holders[free], news = by, true
+			p.Bare = slices.ContainsFunc(owner.Copies[:], func(c directory.Copy) bool { return c.Member != 0 && !p.In(c.Process) })
+		}
+	}
+	return news
+}
+
+// pruneHolders removes holders that are no copies any more, and those of shards that all copies have.
+func pruneHolders(s *State) {
+	for i := range s.shards {
+		p := &s.shards[i]
+		for at, by := range p.Holders {
+			is := func(c directory.Copy) bool { return c.Process == by }
+			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Owner).Copies[:], is)) {
+				p.Holders[at] = 0
+			}
+		}
+	}
+}
+
+// lacks returns how many shards of m are not in the copy that by has.
+func lacks(s *State, m, by *Member) (count int) {
+	for i := range s.shards {
+		if p := &s.shards[i]; p.Owner == m.Number && !p.In(by.Process) {
+			count++
+		}
+	}
+	return count
+}
+
+// drawbacks returns what speaks against by as the heir of m, the gravest first.
+func drawbacks(s *State, m, by *Member) []int {
+	leaves, apart := 0, 0
+	if by.Leaving {
+		leaves = 1
+	}
+	for _, c := range m.Copies {
+		if c.Member != 0 && !slices.Contains(by.Copies[:], c) {
+			apart++
+		}
+	}
+	return []int{lacks(s, m, by), leaves, apart}
+}
+
+// lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too.
+func lastHeir(s *State, m *Member, fit func(*Member) bool) *Member {
+	heir, _ := s.Heir(m, fit)
+	if by := s.ByNumber(m.StoredAt); heir == nil && by != nil && by.State != directory.Down {
+		return by
+	}
+	return heir
+}

@@ -1,0 +1,182 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog has the last
+// mark that all disks have (see coordinator/marks). If all members are down and one of them has lost its power, all logs are cut off there.
+
+// LevelOfMarks is the first one that has marks, and knows of copies on disks.
+const LevelOfMarks = 4
+
+// Mark is one moment in the logs of all processes.
+type Mark struct {
+	Number    uint64     // marks are counted
+	Layout    uint64     // see directory.Directory.Layout
+	Positions []Position // none: there is no such moment. The list is replaced, never changed.
+}
+
+// Position is where a mark is in the log of a process.
+type Position struct {
+	Process  directory.Process
+	Position uint64
+	Boot     uint64 // names the start of its machine, 0: not known
+}
+
+// Of returns where the mark is in a process's log; the zero value if it is not there.
+func (m *Mark) Of(p directory.Process) Position {
+	if i := slices.IndexFunc(m.Positions, func(at Position) bool { return at.Process == p }); i >= 0 {
+		return m.Positions[i]
+	}
+	return Position{}
+}
+
+// LastMark returns the mark to which the cluster would go back. It has no positions once a shard has changed hands.
+func LastMark(s *State) Mark {
+	layout := uint64(0)
+	for i := range s.shards {
+		layout += s.shards[i].Epoch
+	}
+	if layout != s.mark.Layout {
+		return Mark{Number: s.mark.Number, Layout: layout}
+	}
+	return s.mark
+}
+
+// NewMark makes m the last mark. m.Number must be that of the one before, unless m has no positions: that ends the last mark,
+// and those that are still being made.
+func NewMark(m Mark) *Entry { return &Entry{Change: &troupev1.CatalogEntry_Mark{Mark: m.encode()}} }
+
+func (m *Mark) encode() *troupev1.CatalogMark {
+	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.Layout}
+	for _, p := range m.Positions {
+		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.Process), Position: p.Position, Boot: p.Boot})
+	}
+	return e
+}
+
+func decodeMark(e *troupev1.CatalogMark) (m Mark, ok bool) {
+	m = Mark{Number: e.GetNumber(), Layout: e.GetLayout()}
+	for _, p := range e.GetPositions() {
+		if p.GetProcess() > directory.MaxProcess || len(m.Positions) >= MaxMembers {
+			return m, false
+		}
+		m.Positions = append(m.Positions, Position{directory.Process(p.GetProcess()), p.GetPosition(), p.GetBoot()})
+	}
+	return m, true
+}
+
+// setMark leaves the epoch as it is: marks come each second, and nobody routes by them.
+func setMark(s *State, e *troupev1.CatalogMark) Result {
+	m, ok := decodeMark(e)
+	switch {
+	case !ok:
+		return refuse(Malformed)
+	case s.level < LevelOfMarks:
+		return refuse(OldVersion)
+	case len(m.Positions) > 0 && m.Number != s.mark.Number:
+		return refuse(StaleEpoch)
+	}
+	m.Number = s.mark.Number + 1
+	s.mark = m
+	return same()
+}
+
+// Restart is what a node with a disk knows of the end of its last process.
+type Restart struct {
+	Stored  []directory.Process // whose logs its disk has copies of
+	Boot    uint64              // as in Position
+	Closed  uint64              // incarnation of the last process that made all of its log durable before it ended
+	Rewound uint64              // where it has cut off its log, see RewindFirst
+}
+
+// AddTo adds r to a NewJoin.
+func (r Restart) AddTo(join *Entry) {
+	e := join.GetJoin()
+	e.Boot, e.Closed, e.Rewound = r.Boot, r.Closed, r.Rewound
+	for _, p := range r.Stored {
+		e.Stored = append(e.Stored, uint32(p))
+	}
+}
+
+// torn tells whether the last process of a member that joins may have lost the end of its log, and there is a mark before that.
+func torn(s *State, m *Member, e *troupev1.CatalogJoin) bool {
+	last := LastMark(s)
+	was := last.Of(m.Process).Boot
+	return was != 0 && e.GetBoot() != 0 && e.GetBoot() != was && e.GetClosed() != m.Incarnation
+}
+
+// allDown tells whether no member is up that can have keys.
+func allDown(s *State) bool {
+	return s.find(func(m *Member) bool { return !m.Witness && m.State != directory.Down }) == nil
+}
+
+// Unheard tells whether a NewJoin must wait until the leader knows if the whole cluster has lost its power.
+func Unheard(s *State, e *Entry, v View) bool {
+	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
+	return m != nil && torn(s, m, e.GetJoin()) &&
+		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != directory.Down && v.fresh(o) }) == nil
+}
+
+func newRewind(s *State) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_Rewind{Rewind: &troupev1.CatalogRewind{Mark: s.mark.Number}}}
+}
+
+// rewind ends the logs of all processes at the last mark. None of these processes is ever up again.
+func rewind(s *State, e *troupev1.CatalogRewind) Result {
+	last := LastMark(s)
+	switch {
+	case last.Number != e.GetMark() || len(last.Positions) == 0:
+		return refuse(StaleEpoch)
+	case !allDown(s):
+		return refuse(NotDown)
+	}
+	goBack(s)
+	return changed()
+}
+
+func goBack(s *State) {
+	last := LastMark(s)
+	for i := range s.members {
+		m := &s.members[i]
+		m.Rewind = cmp.Or(m.Rewind, last.Of(m.Process).Position) // one that is still away since the last time is not in the mark
+	}
+	s.mark = Mark{Number: last.Number + 1}
+}
+
+// Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
+// which has gone back to the last mark if the member has lost its power, else s.
+func Restarted(s *State, id string, r Restart) *State {
+	if m := s.ByID(id); m == nil || !torn(s, m, &troupev1.CatalogJoin{Boot: r.Boot, Closed: r.Closed}) {
+		return s
+	}
+	next := *s
+	next.members = slices.Clone(s.members)
+	goBack(&next)
+	return &next
+}
+
+// stores tells whether the disk of a member that joins has a copy of a process's log.
+func stores(s *State, e *troupev1.CatalogJoin, of directory.Process) bool {
+	return s.level >= LevelOfMarks && slices.Contains(e.GetStored(), uint32(of))
+}
+
+// stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
+func stored(s *State, m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
+	for i := range s.members {
+		if o := &s.members[i]; (o.Copied(&m.Member) || o.StoredAt == m.Number) && stores(s, e, o.Process) {
+			owners = append(owners, o)
+		}
+	}
+	return owners
+}
+
+// unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.
+func unopened(s *State, e *troupev1.CatalogJoin, p *shard) bool {
+	return p.Taken != 0 && !p.HandedOver() && stores(s, e, p.Taken)
+}

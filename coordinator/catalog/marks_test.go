@@ -1,0 +1,101 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// TestHeirOfAnHeir: who has the logs of a dead member and of its heir takes over from both, and nobody else does.
+func TestHeirOfAnHeir(t *testing.T) {
+	for _, dropped := range []bool{false, true} {
+		s, apply := founded(t, 2, "a", "b", "c", "d")
+		copied(t, s, apply, "ac ab bd bc")
+		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
+		if heir, _ := s.Heir(a, nil); heir != b {
+			t.Fatalf("the heir is %d", heir.Number)
+		}
+		if apply(NewTakeOver(a, b, true, nil, 1)); dropped {
+			apply(NewCopyDrop(b, c.process(), false))
+			apply(NewCopyAdd(b, c.process(), nil))
+		}
+		if heir, whole := s.Heir(b, nil); whole == dropped || whole && heir != c {
+			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, heir.Number, whole)
+		}
+		if apply(NewTakeOver(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
+			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
+		}
+	}
+}
+
+// marked returns a cluster of three with a mark, whose members are down but for these.
+func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
+	s, apply := founded(t, 2, "a", "b", "c")
+	copied(t, s, apply, "ab")
+	m := LastMark(s)
+	m.Positions = []Position{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
+	if first, twice := apply(NewMark(m)), apply(NewMark(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
+		t.Fatal(first, twice)
+	}
+	for i := range s.members {
+		if m := &s.members[i]; !strings.Contains(up, m.ID[:1]) {
+			apply(NewDown(m, 0, nil, 1))
+		}
+	}
+	return s, apply
+}
+
+func restart(who string, r Restart) *Entry {
+	e := NewJoin(someone(who, 2, uint64(who[0])), nil, 2)
+	r.AddTo(e)
+	return e
+}
+
+// TestWhenLogsAreCut: only if no member may have gone on, and the end of a log may be lost.
+func TestWhenLogsAreCut(t *testing.T) {
+	for _, c := range []struct {
+		name, up, heard string
+		Restart
+		moved, cut, waits bool
+	}{
+		{name: "all have lost their power", Restart: Restart{Boot: 8}, cut: true},
+		{name: "all were killed", Restart: Restart{Boot: 7}},
+		{name: "the log was closed", Restart: Restart{Boot: 8, Closed: 1}},
+		{name: "another one goes on", up: "c", heard: "c", Restart: Restart{Boot: 8}},
+		{name: "another one is silent", up: "c", Restart: Restart{Boot: 8}, waits: true},
+		{name: "a shard has moved since", Restart: Restart{Boot: 8}, moved: true},
+	} {
+		s, _ := marked(t, c.up)
+		if c.moved {
+			s.shards[0].Epoch++
+		}
+		e, v := restart("b", c.Restart), View{Sign: func(m *Member) (Sign, bool) { return Sign{}, m.ID[:1] == c.heard }}
+		if cut := s.Before(e, v).GetRewind() != nil; cut != c.cut || !cut && Unheard(s, e, v) != c.waits {
+			t.Errorf("%s: cut %v, waits %v", c.name, cut, Unheard(s, e, v))
+		}
+	}
+}
+
+// TestRewind: nobody joins, is up again or is taken over with more than the mark has.
+func TestRewind(t *testing.T) {
+	s, apply := marked(t, "")
+	apply(newRewind(s))
+	if r := apply(restart("b", Restart{})); r.Refused != RewindFirst || r.Move != 200 {
+		t.Errorf("%+v", r)
+	}
+	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != RewindFirst || !s.Deposed(id("c"), 1) {
+		t.Errorf("a process that has stood still is back: %+v", r)
+	}
+	if err := apply(restart("b", Restart{Rewound: 200, Stored: []directory.Process{1, 3}})).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(takeOvers(s, View{})) > 0 {
+		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
+	}
+	forget, _ := s.NewForget(id("a"), nil, 3)
+	apply(s.Before(forget, View{}))
+	if a := s.Assignment(0); a.Owner != 2 || a.LostAt != 0 || s.former[0].Rewind != 100 {
+		t.Errorf("%+v, %+v", a, s.former)
+	}
+}

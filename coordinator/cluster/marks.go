@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/marks"
+)
+
+// Marks is a Cluster as a marks.Cluster.
+type Marks struct{ Of *Cluster }
+
+var errNoMarks = errors.New("the node takes no part in marks")
+
+// Last implements marks.Catalog.
+func (m Marks) Last() (last catalog.Mark) {
+	m.Of.store.with(func(s *catalog.State) { last = catalog.LastMark(s) })
+	return last
+}
+
+// Set implements marks.Catalog.
+func (m Marks) Set(ctx context.Context, next catalog.Mark) error {
+	_, err := m.Of.Propose(ctx, catalog.NewMark(next))
+	return err
+}
+
+// Led implements marks.Cluster.
+func (m Marks) Led() *directory.Directory {
+	if !m.Of.store.group().IsLeader {
+		return nil
+	}
+	return m.Of.store.directory()
+}
+
+// Ask implements marks.Cluster.
+func (m Marks) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Answer, err error) {
+	if to.ID == m.Of.store.self {
+		return m.here(ctx, r)
+	}
+	b, err := json.Marshal(r)
+	if err == nil {
+		b, err = m.Of.transport.Request(ctx, m.Of.actorAddr(to), kindMark, b)
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &a)
+	}
+	return a, err
+}
+
+func (m Marks) here(ctx context.Context, r marks.Request) (marks.Answer, error) {
+	if hooks := m.Of.hooks.Load(); hooks != nil && hooks.Mark != nil {
+		return hooks.Mark(ctx, r)
+	}
+	return marks.Answer{}, errNoMarks
+}
+
+// asked answers the leader.
+func (m Marks) asked(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
+	var r marks.Request
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, errMessage
+	}
+	a, err := m.here(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(a)
+}

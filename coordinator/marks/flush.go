@@ -1,0 +1,88 @@
+package marks
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// Durable tells where changes survive a loss of power.
+type Durable struct {
+	Owners bool // on the disks of all shards' owners
+	Copies int  // on those of so many other nodes at least
+}
+
+// flushFor bounds a Flush.
+const flushFor = 3 * maxAge
+
+// Flush makes all changes durable that were made before the call, on all nodes that have a disk.
+func Flush(ctx context.Context, c Cluster, d *directory.Directory) (Durable, error) {
+	ctx, cancel := context.WithTimeout(ctx, flushFor)
+	defer cancel()
+	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {
+		return m.Disk == 0 || m.State == directory.Down
+	})
+	r := Request{Step: stepOutlast, Mark: catalog.Mark{Layout: d.Layout()}}
+	answers, err := askAll(ctx, c, nodes, r)
+	if err == nil {
+		r.Step, r.Mark.Positions = stepSync, positions(nodes, answers)
+		answers, err = askAll(ctx, c, nodes, r)
+	}
+	if err != nil {
+		return Durable{}, err
+	}
+	copies := map[directory.Number]bool{}
+	for i, a := range answers {
+		copies[nodes[i].Number] = a.Copies
+	}
+	is := Durable{Owners: true, Copies: directory.MaxCopies - 1}
+	for i := range d.Members {
+		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n }) {
+			_, synced := copies[n]
+			kept := slices.DeleteFunc(d.InSync(n), func(m *directory.Member) bool { return !copies[m.Number] })
+			is = Durable{is.Owners && synced, min(is.Copies, len(kept))}
+		}
+	}
+	return is, nil
+}
+
+// Flusher runs one Flush at a time, for any number of clients. Set Flush before it is used.
+type Flusher struct {
+	Flush func() Durable
+
+	mu           sync.Mutex
+	begun, ended uint64 // numbers of flushes
+	last         Durable
+}
+
+// Watch returns a function which tells how durable the changes from before this call are known to be, and whether that is as
+// much as wanted. If not it sees to another flush. It never waits. One goroutine at a time may call it.
+func (f *Flusher) Watch(wanted Durable) func() (is Durable, enough bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	next, is, due := f.begun+1, Durable{}, time.Now()
+	return func() (Durable, bool) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.ended >= next {
+			is, next, due = Durable{is.Owners || f.last.Owners, max(is.Copies, f.last.Copies)}, f.ended+1, time.Now().Add(every)
+		}
+		enough := (is.Owners || !wanted.Owners) && is.Copies >= wanted.Copies
+		if !enough && f.begun == f.ended && !time.Now().Before(due) {
+			f.begun++
+			go f.run()
+		}
+		return is, enough
+	}
+}
+
+func (f *Flusher) run() {
+	is := f.Flush()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.last, f.ended = is, f.begun
+}

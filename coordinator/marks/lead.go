@@ -1,0 +1,142 @@
+package marks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// Catalog keeps the last mark.
+type Catalog interface {
+	// Last is catalog.LastMark, by this node's replica.
+	Last() catalog.Mark
+	// Set carries out a catalog.NewMark.
+	Set(ctx context.Context, next catalog.Mark) error
+}
+
+// Cluster is what the leader makes marks with.
+type Cluster interface {
+	Catalog
+	// Led returns the directory if this node leads the catalog, else nil.
+	Led() *directory.Directory
+	// Ask calls Node.Answer at a member.
+	Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error)
+}
+
+const (
+	// every is the time between two marks, and again that to the next attempt if one has failed or a node waits.
+	every = time.Second
+	again = 100 * time.Millisecond
+	// firstHold is how long a node holds output back for the others. That doubles with each mark that it was too short for, up to maxHold.
+	firstHold = 50 * time.Millisecond
+	maxHold   = 400 * time.Millisecond
+	// maxAge is how long a mark counts while no other can be made. Going back to an older one would lose too much.
+	maxAge = 5 * time.Second
+)
+
+// errUnmarked: the cluster needs no marks, or can have none.
+var errUnmarked = errors.New("marks are for two nodes or more, all with a --dir and appendfsync everysec")
+
+// leader makes marks.
+type leader struct {
+	Cluster
+	hold time.Duration
+	good time.Time // when the last mark was known to be up to date
+}
+
+// Lead makes marks whenever this node leads the catalog, until ctx ends.
+func Lead(ctx context.Context, c Cluster, log *slog.Logger) {
+	l := leader{c, firstHold, time.Now()}
+	for pause := every; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		began, d := time.Now(), c.Led()
+		if pause = every; d == nil {
+			l.good = began
+			continue
+		}
+		wanted, err := l.mark(ctx, d)
+		unmarked := errors.Is(err, errUnmarked)
+		if err == nil {
+			l.good = began
+		} else if len(c.Last().Positions) > 0 && (unmarked || time.Since(l.good) > maxAge) && l.giveUp(ctx) && !unmarked {
+			log.Warn("the nodes cannot mark a moment that all disks have: a loss of power of all of them may now leave half a transaction", "error", err)
+		}
+		if pause = max(again, every-time.Since(began)); wanted || err != nil && !unmarked && time.Since(l.good) < maxAge {
+			pause = again
+		}
+	}
+}
+
+// giveUp ends the last mark, and tells whether it could.
+func (l *leader) giveUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, every)
+	defer cancel()
+	return l.Set(ctx, catalog.Mark{}) == nil
+}
+
+// mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
+func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool, err error) {
+	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
+	if d.Level < catalog.LevelOfMarks || len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
+		return false, errUnmarked
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxAge)
+	defer cancel()
+	last := l.Last()
+	r := Request{Step: stepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.Mark{Number: last.Number, Layout: d.Layout()}}
+	answers, err := askAll(ctx, l, nodes, r)
+	if slices.ContainsFunc(answers, func(a Answer) bool { return a.Off }) {
+		return false, errUnmarked
+	}
+	wanted = slices.ContainsFunc(answers, func(a Answer) bool { return a.Waits })
+	if err != nil || !wanted && slices.Equal(positions(nodes, answers), last.Positions) {
+		return false, err
+	}
+	r.Step = stepHold
+	if answers, err = askAll(ctx, l, nodes, r); err != nil {
+		return false, err // the nodes let go by themselves
+	}
+	r.Step, r.Mark.Positions = stepKeep, positions(nodes, answers)
+	if _, err = askAll(ctx, l, nodes, r); err != nil {
+		l.hold = min(2*l.hold, maxHold)
+		return false, err
+	}
+	l.hold = max(l.hold/2, firstHold)
+	return wanted, l.Set(ctx, r.Mark)
+}
+
+// askAll asks the nodes at the same time.
+func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request) ([]Answer, error) {
+	answers, errs := make([]Answer, len(nodes)), make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i := range nodes {
+		all.Go(func() {
+			own := r
+			own.To = nodes[i].Process
+			if answers[i], errs[i] = c.Ask(ctx, &nodes[i], own); errs[i] != nil {
+				errs[i] = fmt.Errorf("%s: %w", nodes[i].Name, errs[i])
+			}
+		})
+	}
+	all.Wait()
+	return answers, errors.Join(errs...)
+}
+
+func positions(nodes []directory.Member, answers []Answer) (all []catalog.Position) {
+	for i, a := range answers {
+		all = append(all, catalog.Position{Process: nodes[i].Process, Position: a.Position, Boot: a.Boot})
+	}
+	return all
+}

@@ -1,0 +1,116 @@
+package marks
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/changelog"
+)
+
+// world is a cluster whose nodes have logs, and disks that take no time.
+type world struct {
+	d     *directory.Directory
+	nodes []*Node
+	asked func(to int, r Request) // is called before a node hears a step
+
+	mu   sync.Mutex
+	last catalog.Mark
+}
+
+func newWorld() *world {
+	w := &world{d: &directory.Directory{Level: catalog.Level}, asked: func(int, Request) {}}
+	for i := range 3 {
+		w.d.Members = append(w.d.Members, directory.Member{Process: directory.Process(i + 1), Abilities: directory.Abilities{Disk: 1}})
+		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
+	}
+	return w
+}
+
+func (w *world) Marked() bool                                      { return true }
+func (w *world) Ready(directory.Process, uint64) bool              { return true }
+func (w *world) Keep(context.Context, *catalog.Mark) (bool, error) { return true, nil }
+func (w *world) Led() *directory.Directory                         { return w.d }
+
+func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error) {
+	w.asked(int(to.Process-1), r)
+	return w.nodes[to.Process-1].Answer(ctx, r)
+}
+
+func (w *world) Last() catalog.Mark {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.last
+}
+
+func (w *world) Set(_ context.Context, next catalog.Mark) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	next.Number = w.last.Number + 1
+	w.last = next
+	return nil
+}
+
+// write changes something at a node, and returns the position once a client may hear of it.
+func (w *world) write(at int) uint64 {
+	log := w.nodes[at].Log
+	for log.Remind(changelog.Saga{}); log.Safe() < log.Last(); {
+		time.Sleep(time.Millisecond)
+	}
+	return log.Last()
+}
+
+// TestMarkIsOneMoment: a client writes at a node that has noted its position, and then at one that has not. No mark has the second
+// write without the first, and no write waits for ever.
+func TestMarkIsOneMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		l := leader{Cluster: w, hold: firstHold}
+		for _, late := range []time.Duration{firstHold / 2, 3 * firstHold, 3 * firstHold, 3 * firstHold} {
+			var first, second uint64
+			var client sync.WaitGroup
+			w.asked = func(to int, r Request) {
+				if to == 1 && r.Step == stepHold {
+					time.Sleep(time.Millisecond)
+					client.Go(func() { first, second = w.write(0), w.write(1) })
+					time.Sleep(late)
+				}
+			}
+			inTime := late < l.hold
+			if _, err := l.mark(t.Context(), w.d); (err == nil) != inTime {
+				t.Errorf("a node is %v late: %v", late, err)
+			}
+			if client.Wait(); w.last.Of(1).Position < first && w.last.Of(2).Position >= second {
+				t.Errorf("the mark %v is between %d and %d", w.last, first, second)
+			}
+		}
+		if w.last.Number != 2 {
+			t.Errorf("%d marks were made", w.last.Number)
+		}
+	})
+}
+
+// TestOutlast: an idle cluster makes no marks, and after Outlast the last one is not from before, even if the leader has ended.
+func TestOutlast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go Lead(ctx, w, slog.New(slog.DiscardHandler))
+		if time.Sleep(time.Minute + every/2); w.Last().Number != 1 {
+			t.Errorf("%d marks were made", w.Last().Number)
+		}
+		for _, led := range []bool{true, false} {
+			position, err := w.write(0), w.nodes[0].Outlast(t.Context())
+			if last := w.Last(); err != nil || led != (len(last.Positions) > 0) || led && last.Of(1).Position < position {
+				t.Errorf("after position %d the mark is %v: %v", position, last, err)
+			}
+			cancel()
+		}
+	})
+}

@@ -1,0 +1,134 @@
+package marks
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/changelog"
+)
+
+// Request is a step of a mark. It goes between nodes as JSON, so names and values stay.
+type Request struct {
+	Step  int
+	To    directory.Process
+	Round uint64        // the same in all steps of one attempt
+	Hold  time.Duration // how long output may be held back
+	Mark  catalog.Mark  // with the number of the one before, and with positions in the last step
+}
+
+// The steps of a mark, and those of Flush.
+const (
+	stepLook = iota
+	stepHold
+	stepKeep
+	stepOutlast
+	stepSync
+)
+
+// Answer is a node's, as JSON too.
+type Answer struct {
+	Position, Boot uint64 // see catalog.Position
+	Waits          bool   // it needs another mark even if nothing has changed
+	Off            bool   // it takes no part
+	Copies         bool   // all its copies are durable
+}
+
+// Disk is where a node keeps its log and its copies.
+type Disk interface {
+	// Marked tells whether the node takes part in marks.
+	Marked() bool
+	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
+	Ready(p directory.Process, layout uint64) bool
+	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
+	Keep(ctx context.Context, m *catalog.Mark) (copies bool, err error)
+}
+
+// Node is a node's part in marks. Set its exported fields before it is used.
+type Node struct {
+	Log     *changelog.Log
+	Disk    Disk
+	Catalog Catalog
+	Boot    uint64 // see catalog.Position
+
+	waiting atomic.Int32 // calls of Outlast
+
+	mu    sync.Mutex
+	next  uint64            // the highest number that a mark may get which has been begun
+	round uint64            // for which output is held back
+	held  *changelog.Reader // which never has anything safe; nil: nothing is held back
+}
+
+var (
+	errUnready = errors.New("it has got shards that are not on its disk yet")
+	errLate    = errors.New("the other nodes have taken too long")
+)
+
+// Answer carries out a step.
+func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
+	switch {
+	case r.Step == stepKeep && !n.release(r.Round):
+		return Answer{}, errLate
+	case r.Step == stepLook && !n.Disk.Marked():
+		return Answer{Off: true}, nil
+	case !n.Disk.Ready(r.To, r.Mark.Layout):
+		return Answer{}, errUnready
+	case r.Step == stepKeep, r.Step == stepSync:
+		copies, err := n.Disk.Keep(ctx, &r.Mark)
+		return Answer{Copies: copies}, err
+	case r.Step == stepOutlast:
+		return Answer{Position: n.Log.Last()}, n.Outlast(ctx)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.next = max(n.next, r.Mark.Number+1); r.Step == stepLook {
+		return Answer{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
+	}
+	if n.held != nil {
+		n.held.Close()
+	}
+	// A new reader also ends the piece that the others get next, so a frame on the disk ends at its position.
+	n.round, n.held = r.Round, n.Log.Read(func(*changelog.Reader, []byte, uint64) {})
+	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
+	return Answer{Position: n.held.From(), Boot: n.Boot}, nil
+}
+
+// release lets output go that was held back for a round; false: it has gone before.
+func (n *Node) release(round uint64) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.held == nil || n.round != round {
+		return false
+	}
+	n.held.Close()
+	n.held = nil
+	return true
+}
+
+// lookEvery is how often Outlast looks at the catalog.
+const lookEvery = 10 * time.Millisecond
+
+// Outlast returns nil once the cluster will never go back to a moment before the call. That takes about a second, or no time
+// where there are no marks. If no new mark comes it ends the last one.
+func (n *Node) Outlast(ctx context.Context) error {
+	n.mu.Lock()
+	old := n.next // marks up to this one may be from before now
+	n.mu.Unlock()
+	n.waiting.Add(1)
+	defer n.waiting.Add(-1)
+	for began := time.Now(); time.Since(began) < maxAge; {
+		if last := n.Catalog.Last(); old == 0 || last.Number > old || last.Number == old && len(last.Positions) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(lookEvery):
+		}
+	}
+	return n.Catalog.Set(ctx, catalog.Mark{})
+}

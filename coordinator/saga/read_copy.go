@@ -1,0 +1,37 @@
+package saga
+
+import (
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+var makers = shard.Makers()
+
+// ReadCopy runs a command that reads one key on a copy of its shard, and tells whether it could. Only its log may change a copy,
+// so the command runs in a workspace with the key's value. Large values are left to the owner, and so are keys that soon expire, as
+// the owner's clock decides that.
+func ReadCopy(e *Env, from *keyspace.Keyspace, r *engine.Request) bool {
+	if r.Cmd.Flags&command.ReadOnly == 0 || !e.inWorkspace[r.Cmd.ID] {
+		return false
+	}
+	var k keyspace.Key
+	from.Key(&k, r.DB, r.Args[r.Key])
+	image, expiry, ok := keyspace.AppendSmall(nil, from, &k, MaxWorkspaceValue)
+	if !ok || expiry != 0 && expiry < max(r.Now, from.Now())+workspaceMargin {
+		return false
+	}
+	d := e.openWorkspace(r.Now)
+	defer e.closeWorkspace(d)
+	d.inside = true
+	if ks := d.engine.KS; len(image) > 0 {
+		ks.Key(&k, r.DB, r.Args[r.Key])
+		ks.Record(&d.journal)
+		ks.PutImage(&k, makers, image, expiry)
+		ks.Record(nil)
+	}
+	d.engine.Step(r, &d.journal)
+	d.inside = false
+	return true
+}

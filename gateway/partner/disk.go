@@ -1,0 +1,263 @@
+package partner
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// Disk tells how a node keeps its copies on its disk.
+type Disk struct {
+	Dir string // "": they are in memory only, and the rest is not needed
+	// Policy tells when they are made durable.
+	Policy func() persist.Policy
+	// Least returns from how many bytes on the files of a copy are written anew, if that is also twice what it takes in memory.
+	Least func() int64
+	// Secured tells whether all shards that the node has in this layout are among its own data on the disk.
+	Secured func(layout uint64) bool
+	// Outlast is that of marks.Node.
+	Outlast func(context.Context) error
+}
+
+const (
+	// keepEvery is how often the files are looked after, syncEvery how often they are made durable.
+	keepEvery = 100 * time.Millisecond
+	syncEvery = time.Second
+	// diskAgain is after what time a disk is tried again that has failed.
+	diskAgain = 10 * time.Second
+	// saveRest is how long the pause is after a piece of a shard was saved while the owner changes something, as a multiple of the
+	// time that the piece has taken.
+	saveRest = 3
+)
+
+// stored is the part of a copy that is on the disk. The copy's mutex guards it.
+type stored struct {
+	files  *files    // nil: there are none
+	failed time.Time // when the disk has failed, zero: it has not
+	whole  uint64    // the last layout in which the files were seen to have all shards of the owner
+	saved  int64     // bytes of shards that were saved since the files began anew
+	needed int       // the files before this one can go once all shards are saved; 0: there are none
+}
+
+// keeper looks after the files of a node's copies.
+type keeper struct{ *Partners }
+
+// open gives a copy its files when its first link begins. recall: it goes on with what they have. The copy's goroutine calls it.
+func (k keeper) open(c *copied, recall bool) {
+	c.mu.Lock()
+	done := k.o.Disk.Dir == "" || c.disk != stored{}
+	c.mu.Unlock()
+	path := folder(k.o.Disk.Dir, c.of.Process)
+	if done {
+		return
+	}
+	if _, taken := takenAt(path); taken { // the link is late, and these files may still be needed
+		return
+	}
+	var f *files
+	var l *standby.Loader
+	var err error
+	if recall {
+		if f, l, err = loadFiles(path, 0); err != nil {
+			k.o.Logger.Warn("a copy on the disk cannot be read: its owner fills it anew", "error", err)
+		}
+	}
+	if f == nil {
+		f, err = newFiles(path)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.disk.files = f; l != nil {
+		c.standby.Close()
+		c.keep(l.End(k.former, false))
+		c.had, c.position = l.Position(), l.Position()
+	}
+	k.check(c, err)
+}
+
+// write writes frames as they have come. anew: with one of them the copy forgets what it had. The caller holds the copy's mutex.
+func (k keeper) write(c *copied, frames []byte, anew bool) {
+	f := c.disk.files
+	if f == nil || len(frames) == 0 {
+		return
+	}
+	if anew && c.had > 0 {
+		c.disk.needed, _ = f.Cut() // Append has the error too
+	}
+	err := f.Append(frames)
+	if err == nil && k.o.Disk.Policy() == persist.Always {
+		err = f.Sync()
+	}
+	k.check(c, err)
+}
+
+// add writes a frame that has not come by the copy's link. The caller holds the copy's mutex.
+func (k keeper) add(c *copied, frame []byte) {
+	if f := c.disk.files; f != nil {
+		k.check(c, f.add(frame))
+	}
+}
+
+// check removes a copy's files after an error, so that nobody takes them for complete. The caller holds the copy's mutex.
+func (k keeper) check(c *copied, err error) {
+	if err == nil {
+		return
+	}
+	_ = c.disk.files.close() // it has the same error
+	c.disk = stored{failed: time.Now()}
+	k.o.Logger.Error("the copy of another node's shards is in memory only, until the disk takes it again", "member", c.of.Member,
+		"error", errors.Join(err, os.RemoveAll(folder(k.o.Disk.Dir, c.of.Process))))
+}
+
+// run looks after the files until the node stops.
+func (k keeper) run() {
+	for synced := time.Now(); sleep(k.ctx, keepEvery); {
+		d := k.o.Where.Load()
+		for _, c := range k.counted(d) {
+			c.with(func() {
+				if k.due(c) {
+					k.renew(c)
+				}
+			})
+			k.save(c, d)
+		}
+		if time.Since(synced) >= syncEvery {
+			if synced = time.Now(); k.o.Disk.Policy() != persist.Never {
+				_, _ = k.Sync(k.ctx, &catalog.Mark{}) // the next write tells of an error
+			}
+			k.sweep()
+		}
+	}
+}
+
+// sleep waits for a time; false: ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// counted returns the copies that the catalog counts.
+func (k keeper) counted(d *directory.Directory) (all []*copied) {
+	for i := range d.Members {
+		if m, me := &d.Members[i], d.Me(); me != nil && m.Copied(me) {
+			if c := k.copyOf(m.Process); c != nil {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+// due tells whether the files of a copy have become long, or have failed. The caller holds the copy's mutex.
+func (k keeper) due(c *copied) bool {
+	if f := c.disk.files; f != nil {
+		return f.Bytes() > max(k.o.Disk.Least(), 2*c.disk.saved, 2*c.standby.Used())
+	}
+	return !c.disk.failed.IsZero() && time.Since(c.disk.failed) > diskAgain
+}
+
+// renew begins to write a copy anew. Call it in copied.with.
+func (k keeper) renew(c *copied) {
+	var err error
+	if c.disk.saved = 0; c.disk.files == nil {
+		c.disk.files, err = newFiles(folder(k.o.Disk.Dir, c.of.Process))
+	} else {
+		c.disk.needed, err = c.disk.files.Cut()
+	}
+	k.check(c, err)
+	c.standby.Unsave()
+	k.add(c, c.standby.Sagas())
+}
+
+// piece writes the next piece of the shards that a copy's files lack; false: there is none. Call it in copied.with.
+func (k keeper) piece(c *copied) bool {
+	if c.disk.files == nil {
+		c.standby.Unsave() // which ends the walk
+		return false
+	}
+	frame, err := c.standby.Save()
+	if k.check(c, err); frame != nil {
+		c.disk.saved += int64(len(frame))
+		k.add(c, frame)
+	}
+	return frame != nil
+}
+
+// save writes the shards of a copy that its files lack, and then removes the files that are not needed any more.
+func (k keeper) save(c *copied, d *directory.Directory) {
+	var was stored
+	var rest time.Duration
+	more, seen := true, uint64(0)
+	step := func() {
+		began := time.Now()
+		switch more, rest = k.piece(c), 0; {
+		case more && c.position != seen:
+			seen, rest = c.position, saveRest*time.Since(began)
+		case !more && c.disk.files != nil:
+			if was, c.disk.needed = c.disk, 0; slices.Contains(d.InSync(c.of.Member), d.Me()) {
+				c.disk.whole = d.Layout()
+			}
+		}
+	}
+	for more && k.ctx.Err() == nil && c.with(step) {
+		time.Sleep(rest)
+	}
+	if was.needed != 0 && k.o.Disk.Outlast(k.ctx) == nil {
+		_ = was.files.Forget(was.needed) // else they go the next time, or with their folder
+	}
+}
+
+// sweep removes the folders of copies that nobody will need.
+func (k keeper) sweep() {
+	trash := filepath.Join(k.o.Disk.Dir, "trash")
+	for _, of := range Stored(k.o.Disk.Dir) {
+		k.swap.Lock()
+		d := k.o.Where.Load()
+		m := d.Of(of)
+		awaited := m != nil && (m.StoredAt == d.Self || mutual(d, m.Number))
+		var err error
+		if !awaited && d.Me() != nil && k.copyOf(of) == nil && k.o.Disk.Secured(d.Layout()) && k.ctx.Err() == nil {
+			err = os.Rename(folder(k.o.Disk.Dir, of), trash) // to remove it may take long
+		}
+		k.swap.Unlock()
+		if err = errors.Join(err, os.RemoveAll(trash)); err != nil {
+			k.o.Logger.Warn("a copy that is not needed any more stays on the disk", "error", err)
+		}
+	}
+}
+
+// Sync makes the copies durable that the catalog counts, once they have their logs up to a mark. all is false if one is not
+// on the disk whole.
+func (p *Partners) Sync(ctx context.Context, at *catalog.Mark) (all bool, err error) {
+	all = true
+	d := p.o.Where.Load()
+	for _, c := range (keeper{p}).counted(d) {
+		c.mu.Lock()
+		for c.position < at.Of(c.of.Process).Position {
+			c.mu.Unlock()
+			if c.endedFor(0) || !sleep(ctx, time.Millisecond) {
+				return false, errors.Join(errClosed, ctx.Err())
+			}
+			c.mu.Lock()
+		}
+		f := c.disk.files
+		all = all && f != nil && c.disk.whole == d.Layout()
+		c.mu.Unlock()
+		if f != nil {
+			err = errors.Join(err, f.Sync())
+		}
+	}
+	return all, err
+}

@@ -1,0 +1,180 @@
+package partner
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// A node with a disk keeps its copies there too, each in a folder named by the number of the owner's process. The files have the
+// frames of the link, written before they are acknowledged. They are read when the node is back from a rest, and when it is to take
+// over from a process whose copy is not in its memory any more.
+
+// takenName is the file in a folder which says that this node has taken over from the process, and at which position of its log.
+const takenName = "taken-%d"
+
+// files are those of one copy.
+type files struct {
+	*persist.Spool
+	fs *disk.OS
+}
+
+func folder(dir string, of directory.Process) string {
+	return filepath.Join(dir, strconv.Itoa(int(of)))
+}
+
+// Stored returns the processes of whose logs a Disk.Dir has copies.
+func Stored(dir string) (all []directory.Process) {
+	entries, _ := os.ReadDir(dir) // what cannot be read is no copy
+	for _, e := range entries {
+		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
+			all = append(all, directory.Process(n))
+		}
+	}
+	return all
+}
+
+// loadFiles reads the copy in a folder, which it makes if there is none. until is that of standby.NewLoader.
+func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
+	fs, err := disk.OpenOS(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	l := standby.NewLoader(shard.Makers(), until)
+	spool, err := persist.OpenSpool(fs, func(piece []byte) error {
+		for b := range frames(piece) {
+			if len(b) > 0 && b[0] == frameAnew {
+				l.Anew()
+			} else if len(b) > 0 && b[0] < frameAsk {
+				if err := l.Frame(b); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	if err == nil && until != 0 && l.Position() != until {
+		err = errors.Join(fmt.Errorf("it has the log up to position %d, not %d", l.Position(), until), spool.Close())
+	}
+	if err != nil {
+		l.End(nil, false).Close()
+		return nil, nil, errors.Join(fmt.Errorf("the copy in %s: %w", path, err), fs.Close())
+	}
+	return &files{spool, fs}, l, nil
+}
+
+// newFiles replaces what a folder has by files without frames.
+func newFiles(path string) (*files, error) {
+	if err := os.RemoveAll(path); err != nil {
+		return nil, err
+	}
+	f, l, err := loadFiles(path, 0)
+	if err == nil {
+		l.End(nil, false).Close()
+	}
+	return f, err
+}
+
+// add writes one frame.
+func (f *files) add(frame []byte) error {
+	return f.Append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame)
+}
+
+// close makes the files durable and closes them; f may be nil.
+func (f *files) close() error {
+	if f == nil {
+		return nil
+	}
+	return errors.Join(f.Close(), f.fs.Close())
+}
+
+// closeTaken is close for a copy that this node takes over at a position.
+func (f *files) closeTaken(position uint64) error {
+	if f == nil {
+		return nil
+	}
+	note, err := f.fs.Create(fmt.Sprintf(takenName, position))
+	if err == nil {
+		err = errors.Join(note.Close(), f.fs.SyncDir())
+	}
+	return errors.Join(err, f.close())
+}
+
+// takenAt returns the position that closeTaken has noted in a folder; false: it has not.
+func takenAt(path string) (position uint64, taken bool) {
+	entries, _ := os.ReadDir(path) // loadFiles tells of errors
+	taken = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		_, err := fmt.Sscanf(e.Name(), takenName, &position)
+		return err == nil
+	})
+	return position, taken
+}
+
+// Origins finds the data with which a node has taken shards over, if its process has ended before that was among its own.
+type Origins struct {
+	Dir    string // Disk.Dir
+	Logger *slog.Logger
+	read   bool
+	copies []*replay.State
+}
+
+// Former is persist.Options.Former. The first call reads all copies.
+func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
+	if !o.read {
+		o.read = true
+		for _, of := range Stored(o.Dir) {
+			if err := o.load(folder(o.Dir, of)); err != nil {
+				o.Logger.Warn("a copy on the disk cannot be read", "error", err)
+			}
+		}
+	}
+	for _, c := range o.copies {
+		if s, ok := c.Parted[n]; ok && s.Epoch == epoch {
+			delete(c.Parted, n)
+			return s.KS
+		}
+		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch { // others may have ended before they opened it
+			delete(c.Shards, n)
+			return s.KS
+		}
+	}
+	return nil
+}
+
+// load reads a copy. Only shards count that its owner has given away, unless this node has taken over from that.
+func (o *Origins) load(path string) error {
+	until, taken := takenAt(path)
+	f, l, err := loadFiles(path, until)
+	if err != nil {
+		return err
+	}
+	all, err := l.End(nil, true).Take()
+	if err == nil {
+		if o.copies = append(o.copies, all); !taken {
+			(&replay.State{Shards: all.Shards}).Close()
+			all.Shards = nil
+		}
+	}
+	return errors.Join(err, f.close())
+}
+
+// Close frees what Former has not returned.
+func (o *Origins) Close() {
+	for _, c := range o.copies {
+		c.Close()
+	}
+	o.copies = nil
+}

@@ -1,0 +1,100 @@
+package partner
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// trio is a node that dies, the heir that has its log, and a holder that has the logs of both.
+type trio struct {
+	*pair
+	heir, holder *Partners
+	link         *link // from the heir to the holder
+}
+
+// connect gives the log of a process to a node.
+func connect(t *testing.T, of directory.Process, log *changelog.Log, to *Partners) *link {
+	here, there := net.Pipe()
+	l := newLink(here)
+	go l.writer()
+	t.Cleanup(func() { l.fail(errClosed) })
+	to.Accept(&directory.Member{Number: directory.Number(of), Process: of}, there)
+	if err := read(to.links(), here, l); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// newTrio returns the three when the first has died, and the end of its log has not reached one of the others: 0 is the heir.
+func newTrio(t *testing.T, behind int) *trio {
+	r := &trio{pair: newPair(t, 0)}
+	r.assign(1, 1, 0)
+	r.heir, r.holder = r.owner, r.partner
+	links := []*link{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
+	for _, l := range links {
+		for _, s := range r.node.Shards {
+			if err := standby.Fill(t.Context(), s, l.log, l, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	r.work(1000)
+	links[behind].log.Close()
+	r.work(1000)
+	for _, l := range links {
+		if _, err := l.ask(t.Context(), frameAsk); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.link = connect(t, 2, changelog.New(), r.holder)
+	one := &partner{}
+	one.link.Store(r.link)
+	r.heir.theirs[directory.Copy{Member: 3, Process: 3}] = one
+	return r
+}
+
+// assign makes a member the owner of all shards, and the node whose directory that is.
+func (r *trio) assign(owner directory.Number, epoch uint64, taken directory.Process) {
+	d := *r.where.Load()
+	d.Epoch, d.Self, d.Copies = d.Epoch+1, owner, 3
+	d.Former = []directory.Former{{Process: 1, Member: owner, Log: taken}}
+	a := directory.Assignment{Owner: owner, Since: 1, Epoch: epoch, Taken: taken, Bare: true}
+	a.Holders[0] = 3
+	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
+	r.where.Advance(&d)
+}
+
+// TestHolders: a holder can take over from an heir that has given it no shard, whichever of the two had more of the dead node's log.
+func TestHolders(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		behind int
+		shares bool
+	}{{"the heir is behind", 0, true}, {"the holder is behind", 1, true}, {"the heir dies at once", 0, false}} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newTrio(t, c.behind)
+			if r.assign(2, 2, 1); c.shares {
+				all, err := r.heir.Take(1)
+				if errors.Is(r.link.why(), errSilent) {
+					t.Skip("the machine is too busy")
+				}
+				if err != nil || r.link.why() != nil || len(all.Prepared) != len(r.node.Prepared()) {
+					t.Fatal(err, r.link.why())
+				}
+				all.Prepared = nil // they are aborted by then
+				defer r.compare(all, nil)
+			}
+			r.assign(3, 3, 2)
+			r.compare(r.holder.Take(2))
+		})
+	}
+}

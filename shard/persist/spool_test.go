@@ -1,0 +1,44 @@
+package persist_test
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/persist"
+)
+
+// TestSpool: after a loss of power a spool has its pieces without a gap, up to the last sync at least.
+func TestSpool(t *testing.T) {
+	for seed := range 10 * *seeds {
+		r, fs := rand.New(rand.NewPCG(seed, 1)), disk.NewMemory()
+		last, durable := 0, 0
+		for range 5 {
+			last = 0
+			s, err := persist.OpenSpool(fs, func(piece []byte) error {
+				n, _ := strconv.Atoi(string(piece))
+				if last != 0 && n != last+1 {
+					t.Fatalf("seed %d: piece %d follows %d", seed, n, last)
+				}
+				last = n
+				return nil
+			})
+			if err != nil || last < durable {
+				t.Fatalf("seed %d: it ends with piece %d, and %d was durable: %v", seed, last, durable, err)
+			}
+			for file := 0; err == nil && r.IntN(30) > 0; {
+				last++
+				switch err = s.Append([]byte(strconv.Itoa(last))); r.IntN(8) {
+				case 0:
+					file, err = s.Cut()
+				case 1:
+					durable, err = last, s.Forget(file)
+				}
+			}
+			if fs = fs.Crash(r.Uint64()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package replay
+
+import (
+	"cmp"
+
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// adopt returns data that has not come by the log.
+func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
+	return &Data{KS: ks, in: keyspace.NewImport(ks, makers), Unsaved: true}
+}
+
+// Inherit does to the copy what the log's owner does when it takes over from the process of, whose log has come to from. It gets
+// the shards in epochs, under those, and the sagas. The rest of from is freed. position is how far the log is.
+func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position uint64) {
+	for n, epoch := range epochs { // the order has no effect
+		if s, ok := from.Shards[n]; ok {
+			d := adopt(s.KS, r.makers)
+			r.Fill(n, d, 0, nil) // which weighs it
+			r.Put(n, d, epoch, 0)
+			delete(from.Shards, n)
+		}
+	}
+	for _, p := range from.Prepared {
+		p.Of, p.Position = cmp.Or(p.Of, of), max(position, 1)
+		promise(r, p)
+	}
+	for _, o := range from.Outcomes {
+		o.Of, o.Position = cmp.Or(o.Of, of), position
+		r.outcomes = append(r.outcomes, o)
+	}
+	from.Close()
+}
+
+// Sagas returns records that tell another Replay all that r knows of sagas.
+func Sagas(r *Replay) (records []byte) {
+	for _, o := range r.outcomes {
+		if o.Committed {
+			records = changelog.AppendSaga(records, changelog.Committed, o.Saga, nil, nil)
+		}
+	}
+	for _, p := range r.prepared {
+		if p.Position != 0 {
+			records = changelog.AppendSaga(records, changelog.Prepared, p.Saga, p.About, p.Parts)
+		}
+	}
+	return records
+}
+
+// SetSagas replaces what r knows of sagas by what Sagas has returned. position is how far the log is.
+func SetSagas(r *Replay, records []byte, position uint64) error {
+	r.prepared, r.outcomes, r.gone = nil, nil, 0
+	clear(r.sagas)
+	return changelog.Each(records, func(rec *changelog.Record) error {
+		if rec.Kind == changelog.Prepared {
+			return r.prepare(rec, max(position, 1))
+		}
+		return r.conclude(rec, position)
+	})
+}
+
+// Unsave makes the data of all shards Unsaved, also of those that are arriving.
+func Unsave(r *Replay) {
+	for _, s := range r.shards { // the order has no effect
+		for _, d := range []*Data{s.data, s.arriving} {
+			if d != nil {
+				d.Unsaved = true
+			}
+		}
+	}
+}
+
+// Wait is Replay.Do, and returns when f has run. After an error it does not run.
+func Wait(r *Replay, n int, f func()) error {
+	if err := r.workers.err(); err != nil {
+		return err
+	}
+	if r.workers.idle() {
+		f()
+		return nil
+	}
+	done := make(chan struct{})
+	r.Do(n, func() {
+		f()
+		close(done)
+	})
+	return r.workers.wait(done)
+}
