@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/disk"
 )
 
 // memory is a Disk that knows the epochs of shards, and outlives nodes.
