@@ -11,8 +11,18 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
+// held returns how much the node has that tells a status, with its copies.
+func held(st *session.ClusterStatus) (keys int64, shards int) {
+	for i := range st.Nodes {
+		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.CopiedBy, st.Self) {
+			keys, shards = keys+n.Keys, shards+n.Shards
+		}
+	}
+	return keys, shards
+}
+
 // TestClusterRecovered: two of three nodes are gone for good. The third one is told to go
-// on without them, and has all of its keys; the same two join again, with nothing.
+// on without them, and has all of its keys and those of its copy; the same two join again, with nothing.
 func TestClusterRecovered(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -21,14 +31,14 @@ func TestClusterRecovered(t *testing.T) {
 	for i := range keys {
 		left.order("SET", fmt.Sprint("key", i), "v")
 	}
-	self := left.view().Self
-	var own int64
+	c.inSync(c.nodes...)
+	own, shards := int64(0), 0
 	c.await("the keys to be counted at all nodes", func() string {
 		st, all := left.view(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
-		own = st.Node(self).Keys
+		own, shards = held(st)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
@@ -47,7 +57,7 @@ func TestClusterRecovered(t *testing.T) {
 		}
 		return ""
 	})
-	if v, err := left.ask("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), " keys in 11 shards, which are lost for good") {
+	if v, err := left.ask("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which are lost for good", 16-shards)) {
 		t.Errorf("without YES: %s, %v", v.Text, err)
 	}
 	left.order("TROUPE", "RECOVER", "YES")
@@ -76,13 +86,15 @@ func TestClusterRecoveredAtStart(t *testing.T) {
 	const keys = 500
 	fill(t, c.nodes[0], keys)
 	left := c.nodes[2]
+	c.inSync(c.nodes...)
 	own := ""
 	c.await("the keys to be counted at all nodes", func() string {
 		st, all := left.view(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
-		own = fmt.Sprint(st.Node(st.Self).Keys)
+		has, _ := held(st)
+		own = fmt.Sprint(has)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
