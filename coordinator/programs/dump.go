@@ -155,9 +155,9 @@ func restore(t *saga.Tx) {
 		return
 	}
 	t.Out.OK()
-	last := [][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.use(t))}
+	last := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.use(t))}, t.Args[4:]...)
 	switch {
-	case entry.Expiry != 0 && entry.Expiry <= t.Now:
+	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.env.Config.Load().NoExpiry:
 		if there {
 			t.Finish([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}

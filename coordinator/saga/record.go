@@ -3,6 +3,7 @@ package saga
 import (
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -13,6 +14,7 @@ type recording struct {
 	events engine.Events      // in their order, to be sent once the record is in the log
 	copies []engine.Change    // of which clients have copies
 	shards []*changelog.Shard // scratch
+	feeds  []*feed.Shard      // scratch
 }
 
 func (c *recording) begin() { c.after, c.events = 0, c.events[:0] }
@@ -30,15 +32,22 @@ func (c *recording) answer(out *reply.Writer) { out.After = max(out.After, c.aft
 // record appends the record, at the end of the call.
 func (r *Runner) record(out *reply.Writer) {
 	c := &r.recording
-	c.shards = c.shards[:0]
+	c.shards, c.feeds = c.shards[:0], c.feeds[:0]
 	r.have.each(func(i int) {
-		if s := r.env.Shards[i].Engine.Changelog(); s != nil {
+		e := r.env.Shards[i].Engine
+		if s := e.Feed(); s != nil {
+			c.feeds = append(c.feeds, s)
+		}
+		if s := e.Changelog(); s != nil {
 			c.shards = append(c.shards, s)
 		}
 	})
 	if len(c.shards) > 0 {
 		c.after = max(c.after, changelog.Together(c.shards))
 		c.answer(out)
+	}
+	if len(c.feeds) > 0 {
+		feed.Together(c.feeds)
 	}
 	if len(c.events) > 0 {
 		r.env.Shards[0].Engine.Tell(c.events)

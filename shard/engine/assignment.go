@@ -73,6 +73,7 @@ func (e *Engine) Close() {
 		e.changes.Close()
 	}
 	e.closed = true
+	breakFeed(e)
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
 	e.copies.dismiss() // another node has the shard, and does not know who has read its keys

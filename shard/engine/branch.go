@@ -226,6 +226,10 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	}()
 	e.beginSaga()
 	defer e.endSaga(b) // first, as the saga may be prepared with this task, and its changes be in the log then
+	if e.feed != nil {
+		e.feed.Begin()
+		defer e.feed.Ran(b.inFeed(), b.reads)
+	}
 	w := &e.branches.writer
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out}
 	if t.Mute {

@@ -362,7 +362,9 @@ func (e *Engine) isLocked(k *keyspace.Key) bool { return e.Locked(int(k.DB), k.N
 
 // Expired implements keyspace.Events.
 func (e *Engine) Expired(k *keyspace.Key) {
-	e.changed(k)
+	if e.changed(k); e.feed != nil {
+		e.feed.Gone(k)
+	}
 	if b := e.branches.running; b != nil {
 		key := *k
 		key.Name = slices.Clone(k.Name)

@@ -152,7 +152,9 @@ func Evict(e *Engine, c *evict.Candidate) bool {
 		return false
 	}
 	e.Evictable.Add(-1)
-	e.changed(&k)
+	if e.changed(&k); e.feed != nil {
+		e.feed.Gone(&k)
+	}
 	if e.cfg.Notify&NotifyEvicted != 0 {
 		e.notify(&k, NotifyEvicted, "evicted")
 	}

@@ -25,6 +25,7 @@ type recording struct {
 	sleeping *changelog.Shard                   // changes as of WakeLog
 	teller   func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.Tell
 	events   Events                             // of the command that runs, or of changes that are not in the log yet
+	feeding
 }
 
 func newRecording(o *Options) recording {
@@ -59,7 +60,7 @@ func (r *recording) attach(ks *keyspace.Keyspace) {
 
 // done is called after a command outside of sagas. It makes the reply depend on its changes.
 func (r *recording) done(out *reply.Writer) {
-	if r.changes != nil || len(r.events) > 0 {
+	if r.changes != nil || r.feed != nil || len(r.events) > 0 {
 		out.After = max(out.After, r.appendLog())
 	}
 }
@@ -69,6 +70,9 @@ func (r *recording) done(out *reply.Writer) {
 func (r *recording) appendLog() (at uint64) {
 	if r.changes != nil {
 		at = r.changes.Done()
+	}
+	if r.feed != nil {
+		r.feed.Done()
 	}
 	if len(r.events) > 0 {
 		r.Tell(r.events)
@@ -119,6 +123,9 @@ func (r *recording) committed(b *branch) {
 	if r.changes != nil {
 		r.changes.Commit(b.id())
 	}
+	if r.feed != nil {
+		r.feed.End(b.inFeed(), true)
+	}
 	r.Tell(b.notes)
 }
 
@@ -128,5 +135,8 @@ func (r *recording) undo(ks *keyspace.Keyspace, b *branch) {
 	ks.Rollback(&b.journal)
 	if r.endSaga(b); r.changes != nil {
 		r.changes.Abort(b.id())
+	}
+	if r.feed != nil {
+		r.feed.End(b.inFeed(), false)
 	}
 }

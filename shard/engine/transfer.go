@@ -81,6 +81,7 @@ func Part(e *Engine) *keyspace.Keyspace {
 // replaceData replaces the shard's data by fresh, and returns what it had.
 func replaceData(e *Engine, fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
 	e.mark()
+	breakFeed(e)
 	e.arrived = arrived{}
 	e.copies.dismiss()
 	e.copies.follow(fresh)

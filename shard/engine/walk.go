@@ -9,6 +9,10 @@ import (
 // Walk copies a shard's data while it serves, see keyspace.Walk. The owner of the shard's mailbox uses it.
 type Walk struct {
 	*keyspace.Walk
+	// Moment, if not empty, names the snapshot of all shards that the walk is for. Reached is called at that moment, see Reach.
+	Moment  string
+	Reached func() (exact bool)
+
 	e  *Engine
 	ks *keyspace.Keyspace
 	// early are the sagas that had changed something when the walk had passed all keys. It may have passed keys

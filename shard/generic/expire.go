@@ -158,7 +158,7 @@ func setExpiry(c *engine.Ctx, base, unit int64) {
 		c.Out.Int(0)
 		return
 	}
-	if when <= c.Now() {
+	if when <= 0 || when <= c.Now() && !c.Cfg.NoExpiry {
 		c.KS.Remove(&c.Key, r)
 		c.Changed(engine.NotifyGeneric, "del")
 	} else {

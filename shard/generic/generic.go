@@ -49,6 +49,8 @@ func Commands(makers *keyspace.Makers) []engine.Command {
 		{Row: &stepFlushDBRow, Run: stepFlushDB},
 		{Row: &stepFlushAllRow, Run: stepFlushAll},
 		{Row: &stepSwapDBRow, Run: stepSwapDB},
+		{Row: &stepMomentRow, Run: stepMoment},
+		{Row: &stepImportRow, Run: func(c *engine.Ctx) { stepImport(c, makers) }},
 		{Row: &stepKeysRow, Run: stepKeys},
 		{Row: &stepScanRow, Run: stepScan},
 		{Row: &stepRandomKeyRow, Run: stepRandomKey},

@@ -48,9 +48,9 @@ func stepDump(c *engine.Ctx) {
 	c.Out.Bulk(part)
 }
 
-// ~load <key> <operations> [<ttl> <use>] carries out operations of rdb.ReadPayload for the key. The last ones come with
+// ~load <key> <operations> [<ttl> <use> <option> ...] carries out operations of rdb.ReadPayload for the key. The last ones come with
 // what RESTORE has said: the time to live in milliseconds, 0: none or in the operations; and for how many seconds the
-// key was not used or, with an LFU policy, its frequency, -1: as of a new key. It replies nothing.
+// key was not used or, with an LFU policy, its frequency, -1: as of a new key; and its options, for replicas. It replies nothing.
 var stepLoadRow = keyStep(321, "~load", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {

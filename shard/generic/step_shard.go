@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // ~census replies with the number of keys of the database and a random number.
@@ -72,7 +73,7 @@ func stepScan(c *engine.Ctx) {
 	everything := string(pattern) == "*"
 	met := 0
 	var found []data.Ref
-	next := c.KS.Scan(int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
+	next := keyspace.ScanExpiring(c.KS, int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
 		met++
 		if (everything || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
 			(len(kind) == 0 || sameType(kind, c.KS.Kind(r))) {
@@ -112,4 +113,23 @@ func stepRandomKey(c *engine.Ctx) {
 		return
 	}
 	c.Out.Bulk(c.KS.Arena.Key(r))
+}
+
+// ~moment <name> ends the walk for a snapshot, see engine.Reach. It replies 1 if the copy is exact, else 0.
+var stepMomentRow = shardStep(590, "~moment", 2, command.ReadOnly|command.Varies)
+
+func stepMoment(c *engine.Ctx) { c.Out.Int(presence(engine.Reach(c.Engine(), string(c.Args[1])))) }
+
+// ~import <operations> carries out operations of rdb.Read. It replies OK or an error.
+var stepImportRow = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
+
+func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
+	m := keyspace.NewImport(c.KS, makers)
+	err := m.Apply(c.Args[1])
+	if m.Finish(); err != nil {
+		c.Out.Error(reply.Error("ERR " + err.Error()))
+		return
+	}
+	c.Engine().Changes += uint64(m.Keys())
+	c.Out.OK()
 }

@@ -106,7 +106,7 @@ func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
 		return
 	}
 	if !absolute {
-		when -= c.Now()
+		when = max(when-c.Now(), 0)
 	}
 	if unit > 1 {
 		when = when/unit + when%unit/(unit/2) // without overflow

@@ -25,6 +25,8 @@ type Aging struct {
 	LogFactor int
 	// DecayMinutes is after how many minutes without use a counter loses one, 0: never.
 	DecayMinutes int
+	// NoExpiry keeps keys whose time has come: the cluster follows a master, which says when they go.
+	NoExpiry bool
 }
 
 // DefaultAging returns Redis's defaults.

@@ -18,7 +18,7 @@ func (ks *Keyspace) ExpiredTotal() uint64 { return ks.expired }
 // ExpireSome checks about n keys with an expiry, from where the last call stopped. It removes those that have
 // expired, and returns how many. It leaves out keys for which skip returns true, as a saga has locked them.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
-	if ks.ActiveExpiryOff {
+	if ks.ActiveExpiryOff || ks.aging.NoExpiry {
 		return 0
 	}
 	volatile := 0
@@ -77,4 +77,20 @@ func (ks *Keyspace) AverageTTL(db int) int64 {
 func (ks *Keyspace) EndBy(then int64) (restore func()) {
 	ks.ended = min(then, ks.now)
 	return func() { ks.ended = ks.now }
+}
+
+// ScanExpiring is Scan that removes the expired keys which it passes. The caller has locked all keys.
+func ScanExpiring(ks *Keyspace, db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
+	var due []Key
+	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
+		if at := ks.Arena.Expiry(r); at == 0 || at > ks.now {
+			f(r)
+		} else {
+			due = append(due, ks.keyOf(db, r))
+		}
+	})
+	for i := range due {
+		ks.Peek(&due[i])
+	}
+	return next
 }

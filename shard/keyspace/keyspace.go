@@ -175,12 +175,15 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 	if r == 0 {
 		return 0
 	}
-	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.ended {
+	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.ended && !ks.aging.NoExpiry {
 		ks.expire(k, r)
 		return 0
 	}
 	return r
 }
+
+// Stored returns the record of the key, also if it has expired, or 0. It changes nothing.
+func Stored(ks *Keyspace, k *Key) data.Ref { return ks.record(k) }
 
 // Due tells whether the key exists and has expired.
 func (ks *Keyspace) Due(k *Key) bool {
@@ -189,7 +192,7 @@ func (ks *Keyspace) Due(k *Key) bool {
 		return false
 	}
 	at := ks.Arena.Expiry(r)
-	return at != 0 && at <= ks.ended
+	return at != 0 && at <= ks.ended && !ks.aging.NoExpiry
 }
 
 // Find is Peek that counts as an access.
@@ -353,7 +356,7 @@ func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 		at := int(next() % uint64(d.keys))
 		r := d.nth(at, next)
 		expiry := ks.Arena.Expiry(r)
-		if expiry == 0 || expiry > ks.now {
+		if expiry == 0 || expiry > ks.now || ks.aging.NoExpiry {
 			return r
 		}
 		k := ks.keyOf(db, r)

@@ -30,7 +30,7 @@ type Options struct {
 	Shards int
 	Shard  func(slot uint16) int
 	// Take takes operations for a keyspace.Import of a shard. They are to be carried out in the order of
-	// the calls. It returns the memory for the next ones, or nil. An error ends the reading.
+	// the calls, by one Import or by one each. It returns the memory for the next ones, or nil. An error ends the reading.
 	Take func(shard int, ops []byte) (next []byte, err error)
 }
 
@@ -43,6 +43,7 @@ type Summary struct {
 	Bytes      int64
 	Properties map[string]string
 	Libraries  []string // the code of libraries of functions
+	Rest       []byte // what was read beyond the end of the file
 }
 
 // Error tells where a file or a payload is wrong.
@@ -91,6 +92,7 @@ func Read(in io.Reader, o Options) (*Summary, error) {
 	}
 	r.Bytes = r.offset()
 	if r.err == nil {
+		r.Rest = r.buf[r.at:]
 		return &r.Summary, nil
 	}
 	var taking takeError
@@ -239,7 +241,7 @@ func (r *reader) takeFull() {
 	case len(r.ops) >= batch:
 		r.batches[r.shard] = r.ops
 		r.take(r.shard)
-		r.ops, r.from = r.batches[r.shard], 0
+		r.ops, r.from = r.AppendMore(r.batches[r.shard], r.kind, r.cfg.ListMaxSize), 0
 	}
 }
 

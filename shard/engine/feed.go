@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/troupedb/troupe/shard/feed"
+)
+
+// feeding is what a shard has while replicas that are Redis servers follow it.
+type feeding struct {
+	feed  *feed.Shard // nil: none does
+	plain []Handler   // the shard's handlers without a feed
+}
+
+// Feed returns the shard's part of the node's feed, nil if no replica follows it.
+func (f *feeding) Feed() *feed.Shard { return f.feed }
+
+// BeginFeed makes the shard with this number report its changes to f, if it does not yet. wrap returns handlers that do so
+// for commands; they replace the shard's own, so that commands cost nothing more without a feed.
+func BeginFeed(e *Engine, f *feed.Feed, number int, wrap func([]Handler) []Handler) {
+	if e.feed == nil {
+		e.feeding = feeding{f.Shard(number, e.KS), e.handlers}
+		e.handlers = wrap(e.plain)
+	}
+}
+
+// EndFeed ends what BeginFeed has begun.
+func EndFeed(e *Engine) {
+	if e.feed != nil {
+		e.feed.Close()
+		e.handlers, e.feeding = e.plain, feeding{}
+	}
+}
+
+var errReplaced = errors.New("a shard has moved, or its data was replaced")
+
+// breakFeed is called when the shard's data is replaced, or goes to another node.
+func breakFeed(e *Engine) {
+	if e.feed != nil {
+		e.feed.Break(errReplaced)
+		EndFeed(e)
+	}
+}
+
+// inFeed returns the feed's identity of the branch's saga.
+func (b *branch) inFeed() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attempt: b.attempt} }
+
+// Reach calls Walk.Reached of the walk that waits for this moment, and returns its result; false: there is no such walk.
+func Reach(e *Engine, moment string) bool {
+	i := slices.IndexFunc(e.walks, func(w *Walk) bool { return w.Moment == moment })
+	return i >= 0 && e.walks[i].Reached()
+}

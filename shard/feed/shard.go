@@ -1,0 +1,121 @@
+package feed
+
+import (
+	"errors"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// keptCommands is how many bytes of memory for commands a shard keeps.
+const keptCommands = 1 << 20
+
+// ErrUntold is why a feed breaks when keys have changed and there is no command for that.
+var ErrUntold = errors.New("keys have changed in a way that no command tells")
+
+// Shard collects the commands of one shard for the node's feed. The owner of the shard's mailbox uses it.
+type Shard struct {
+	Touched
+	feed     *Feed
+	number   int
+	ks       *keyspace.Keyspace
+	end      func() // ends the observation of ks
+	commands []byte // that the feed does not have yet
+	inSaga   bool   // they are those of a saga by messages
+	sagas    map[Saga]bool
+	undoing  bool // changes since the last entry may be those that undo others
+}
+
+// Shard begins to follow the data of a shard. No saga may have changed it that has not ended. Close must follow.
+func (f *Feed) Shard(number int, ks *keyspace.Keyspace) *Shard {
+	s := &Shard{feed: f, number: number, ks: ks, sagas: map[Saga]bool{}}
+	s.end = ks.Observe(&s.Touched)
+	return s
+}
+
+// Close stops following the data.
+func (s *Shard) Close() { s.end() }
+
+// Break breaks the node's feed.
+func (s *Shard) Break(why error) { s.feed.Break(why) }
+
+// Add adds a command. If a journal undoes the change that was just made, the command is dropped.
+func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
+	c, at := command{flag: flag, db: db, shard: s.number, number: s.feed.numbers.Add(1)}, len(s.commands)
+	s.commands = c.append(s.commands, name, args)
+	if !s.inSaga && s.ks.Journaling() {
+		s.ks.Undo(func() { s.commands[at+flagAt], s.undoing = byte(undone), true })
+	}
+}
+
+// Gone adds the removal of a key that has expired or was evicted.
+func (s *Shard) Gone(k *keyspace.Key) {
+	s.Count--
+	s.Add(removal, k.DB, "DEL", k.Name)
+}
+
+// Told says that the commands which were added tell all changes so far.
+func (s *Shard) Told() {
+	if s.Count > 0 && !s.inSaga && s.ks.Journaling() {
+		s.ks.Undo(func() { s.undoing = true })
+	}
+	s.Touched = Touched{}
+}
+
+// Check breaks the feed if something has changed since Told.
+func (s *Shard) Check() {
+	if s.Count > 0 && !s.undoing {
+		s.Break(ErrUntold)
+	}
+	s.Touched, s.undoing = Touched{}, false
+}
+
+// Done gives the commands so far to the feed, as one transaction.
+func (s *Shard) Done() {
+	if s.Check(); len(s.commands) > 0 {
+		s.feed.add(changes, Saga{}, s.cut())
+	}
+}
+
+// cut removes the commands so far, and returns them. They are valid until the next Add.
+func (s *Shard) cut() []byte {
+	commands := s.commands
+	if s.commands = commands[:0]; cap(commands) > keptCommands {
+		s.commands = nil
+	}
+	return commands
+}
+
+// Together is Done for an inline transaction over several shards.
+func Together(shards []*Shard) {
+	first := shards[0]
+	for _, s := range shards[1:] {
+		first.commands = append(first.commands, s.cut()...)
+	}
+	first.Done()
+}
+
+// Begin attributes commands to a saga by messages, until Ran.
+func (s *Shard) Begin() {
+	s.Done()
+	s.inSaga = true
+}
+
+// Ran gives the feed the commands since Begin. reads tells that the saga only reads, on all shards.
+func (s *Shard) Ran(id Saga, reads bool) {
+	if s.inSaga = false; len(s.commands) > 0 || !reads {
+		s.sagas[id] = true
+		s.feed.add(part, id, s.cut())
+	}
+}
+
+// End tells that a saga has committed on the shard, or was undone. Its keys are still locked.
+func (s *Shard) End(id Saga, commit bool) {
+	how := committed
+	if !commit {
+		how, s.Touched = aborted, Touched{}
+	}
+	if s.sagas[id] {
+		delete(s.sagas, id)
+		s.feed.add(how, id, nil)
+	}
+}

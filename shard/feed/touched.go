@@ -1,0 +1,73 @@
+package feed
+
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Touched notes what a command changes. It is a keyspace.Observer.
+type Touched struct {
+	Count     int  // of changes
+	Databases bool // whole databases have changed
+	// Detailed makes it note Keys and Parts too. A key may be there more than once.
+	Detailed bool
+	Keys     []keyspace.Key
+	Parts    []Part
+}
+
+// Part is a changed part of a stream.
+type Part struct {
+	Name []byte
+	New  bool
+}
+
+// Key implements keyspace.Observer.
+func (t *Touched) Key(k *keyspace.Key) {
+	if t.Count++; !t.Detailed {
+		return
+	}
+	if n := len(t.Keys); n == 0 || t.Keys[n-1].DB != k.DB || !bytes.Equal(t.Keys[n-1].Name, k.Name) {
+		own := *k
+		own.Name = bytes.Clone(k.Name)
+		t.Keys = append(t.Keys, own)
+	}
+}
+
+// Part implements keyspace.Observer.
+func (t *Touched) Part(k *keyspace.Key, of keyspace.Parted, name []byte) {
+	if t.Key(k); t.Detailed {
+		_, was := of.Part(name)
+		t.Parts = append(t.Parts, Part{bytes.Clone(name), !was})
+	}
+}
+
+// Renamed implements keyspace.Observer.
+func (t *Touched) Renamed(from, to *keyspace.Key) {
+	t.Key(from)
+	t.Key(to)
+}
+
+// Flushed implements keyspace.Observer.
+func (t *Touched) Flushed(int) { t.Count, t.Databases = t.Count+1, true }
+
+// Swapped implements keyspace.Observer.
+func (t *Touched) Swapped(a, _ int) { t.Flushed(a) }
+
+// Expiry implements keyspace.Observer.
+func (t *Touched) Expiry(k *keyspace.Key) { t.Key(k) }
+
+// Bytes implements keyspace.Observer.
+func (t *Touched) Bytes(k *keyspace.Key, _, _ int) { t.Key(k) }
+
+// Element implements keyspace.Observer.
+func (t *Touched) Element(k *keyspace.Key, _ keyspace.Tabled, _ uint64, _ []byte) { t.Key(k) }
+
+// Inserted implements keyspace.Observer.
+func (t *Touched) Inserted(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { t.Key(k) }
+
+// Removed implements keyspace.Observer.
+func (t *Touched) Removed(k *keyspace.Key, _ keyspace.Sequenced, _, _ int) { t.Key(k) }
+
+// Replaced implements keyspace.Observer.
+func (t *Touched) Replaced(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { t.Key(k) }

@@ -1,0 +1,81 @@
+package stream
+
+import (
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
+)
+
+// What a replica that is a Redis server gets for commands on streams. Its clock and the sizes of its nodes are its own, so IDs,
+// times and lengths are spelled out.
+
+// Trimmed returns the options of XTRIM that leave as many entries as s has.
+func Trimmed(s *Stream) [][]byte {
+	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(s.entries.n))}
+}
+
+// Added returns the arguments of an XADD that does what one with args has just done to s. Both begin after the key.
+func Added(s *Stream, args [][]byte) (exact [][]byte) {
+	for {
+		switch word := args[0]; {
+		case engine.IsWord(word, "NOMKSTREAM"):
+			args = args[1:]
+		case engine.IsWord(word, "LIMIT"):
+			args = args[2:]
+		case engine.IsWord(word, "MAXLEN"), engine.IsWord(word, "MINID"):
+			if sign := string(args[1]); sign == "~" || sign == "=" {
+				args = args[1:]
+			}
+			exact, args = Trimmed(s), args[2:]
+		default:
+			return append(append(exact, s.last.Append(nil)), args[1:]...)
+		}
+	}
+}
+
+// Delivered calls tell with the commands for a read or a claim of one consumer, which has changed these parts of s.
+func Delivered(s *Stream, key []byte, changed []feed.Part, tell func(name string, args ...[]byte)) {
+	var implied [][][]byte // arguments of XGROUP for what an XCLAIM does too
+	claimed := false
+	for _, c := range changed {
+		p, _ := parsePart(c.Name)
+		switch g := s.groups.find(p.group); {
+		case p.of == groupItself:
+			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.last.Append(nil), []byte("ENTRIESREAD"), num.AppendInt(nil, g.read)})
+		case p.of == groupConsumer:
+			if c.New {
+				implied = append(implied, [][]byte{[]byte("CREATECONSUMER"), key, p.group, p.consumer})
+			}
+		case g.pending.get(p.id) == nil:
+			tell("XACK", key, p.group, p.id.Append(nil))
+		default:
+			d := g.pending.get(p.id)
+			claimed = true
+			tell("XCLAIM", key, p.group, []byte(g.numbers[d.to].name), []byte("0"), p.id.Append(nil),
+				[]byte("TIME"), num.AppendInt(nil, d.time), []byte("RETRYCOUNT"), num.AppendInt(nil, d.count),
+				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.last.Append(nil))
+		}
+	}
+	if !claimed {
+		for _, args := range implied {
+			tell("XGROUP", args...)
+		}
+	}
+}
+
+// Replicated calls f with those parts of s that Redis keeps equal on its replicas. It does not do so with counts of reads and
+// deliveries, their times, and consumers that have nothing pending.
+func Replicated(s *Stream, f func(name, val []byte)) {
+	s.Parts(nil, func(name, val []byte) bool {
+		switch p, _ := parsePart(name); {
+		case p.kind != partGroup:
+			f(name, val)
+		case p.of == groupItself:
+			f(name, s.groups.find(p.group).last.pack(nil))
+		case p.of == groupPending:
+			v := values{rest: val}
+			f(name, v.text())
+		}
+		return true
+	})
+}
