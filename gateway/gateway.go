@@ -14,7 +14,9 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/conn"
 	"github.com/troupedb/troupe/gateway/console"
+	"github.com/troupedb/troupe/gateway/export"
 	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/importer"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
@@ -211,20 +213,21 @@ func (g *Gateway) start(ctx context.Context, cfg *Config, l listeners) error {
 	}
 	go g.tick(send)
 	g.keeper.start(ctx)
+	g.storage.links.in.Start()
 	return nil
 }
 
 // prepare makes everything that a node has but its shards: how many those are, its
 // cluster may have to say.
 func (g *Gateway) prepare(cfg *Config) error {
-	locals := slices.Concat(session.Commands, conn.Commands, pubsub.Commands, tracking.Commands)
+	locals := slices.Concat(session.Commands, conn.Commands, pubsub.Commands, tracking.Commands, export.Commands, importer.Commands)
 	copies := tracking.New()
 	g.hub = pubsub.New()
 	if err := g.storage.open(cfg); err != nil {
 		return err
 	}
 	o := coordinator.Options{
-		Seed: rand.Uint64(), Locals: localRows(locals), Programs: conn.Programs,
+		Seed: rand.Uint64(), Locals: localRows(locals), Programs: slices.Concat(conn.Programs, export.Programs, importer.Programs),
 		Effects: g.hub, Config: engine.DefaultConfig(), Logger: cfg.Logger,
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
@@ -250,6 +253,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
 	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg)
+	g.storage.links = openLinks(g)
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
 	g.Server.Shutdown, g.Server.Saves = g.shutdown, g.keeper
@@ -388,6 +392,7 @@ func (g *Gateway) end() {
 	if g.console != nil {
 		g.console.Stop()
 	}
+	g.storage.links.stop()
 	g.storage.stop()
 	g.keeper.cancel()
 	if g.Node != nil {

@@ -210,15 +210,12 @@ func (r *replicas) missing() (n int) {
 	return n
 }
 
-// errSilent: a node that has a shard does not answer.
-var errSilent = errors.New("its node does not answer")
-
 // fetch copies a shard of another node.
 func (r *replicas) fetch(ctx context.Context, into *dump.Replica, index int, owner directory.Number) error {
 	question := binary.LittleEndian.AppendUint64([]byte{askPiece}, uint64(time.Now().UnixNano()))
 	question = binary.LittleEndian.AppendUint16(question, uint16(index))
 	for n := uint32(0); ; n++ {
-		piece, err := r.ask(ctx, owner, binary.LittleEndian.AppendUint32(question, n))
+		piece, err := peer.Await(ctx, r.g.streams, owner, topicSave, binary.LittleEndian.AppendUint32(question, n))
 		switch {
 		case err != nil:
 			return err
@@ -238,25 +235,6 @@ func (r *replicas) fetch(ctx context.Context, into *dump.Replica, index int, own
 	}
 }
 
-// ask asks another node, and waits for the answer.
-func (r *replicas) ask(ctx context.Context, to directory.Number, question []byte) ([]byte, error) {
-	type told struct {
-		answer []byte
-		ok     bool
-	}
-	answers := make(chan told, 1)
-	r.g.streams.Ask(to, topicSave, question, func(answer []byte, ok bool) { answers <- told{answer, ok} })
-	select {
-	case a := <-answers:
-		if !a.ok {
-			return nil, errSilent
-		}
-		return a.answer, nil
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
 // askChanges asks the other nodes how many changes their shards have counted, and tells the sum later.
 func (r *replicas) askChanges(then func(sum uint64)) {
 	others := r.g.Server.Others()
@@ -266,7 +244,7 @@ func (r *replicas) askChanges(then func(sum uint64)) {
 	r.done.Go(func() {
 		sum := uint64(0)
 		for _, n := range others {
-			if answer, err := r.ask(r.ctx, n, []byte{askChanges}); err == nil && len(answer) == 8 {
+			if answer, err := peer.Await(r.ctx, r.g.streams, n, topicSave, []byte{askChanges}); err == nil && len(answer) == 8 {
 				sum += binary.LittleEndian.Uint64(answer)
 			}
 		}

@@ -37,6 +37,7 @@ type storage struct {
 	end      func() // of what else reads the log, may be nil
 	// partners have copies of the shards, and this node has copies of theirs; nil: it is in no cluster.
 	partners *partner.Partners
+	links    links
 
 	checkpoints
 

@@ -157,7 +157,7 @@ func restore(t *saga.Tx) {
 	t.Out.OK()
 	last := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.use(t))}, t.Args[4:]...)
 	switch {
-	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.env.Config.Load().NoExpiry:
+	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Config.Load().NoExpiry:
 		if there {
 			t.Finish([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}

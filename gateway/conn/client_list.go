@@ -196,7 +196,7 @@ func (l *listing) join(lines []clientLine) (out []byte) {
 	return out
 }
 
-// The types of clients. There are no others, as there are no replicas.
+// The types of clients.
 const (
 	typeNormal = "normal"
 	typePubSub = "pubsub"
@@ -217,7 +217,12 @@ func parseType(word []byte) (string, reply.Error) {
 }
 
 func typeOf(c *session.Session) string {
-	if c.Info().Subs > 0 {
+	switch i := c.Info(); {
+	case i.Link.Is(session.RoleReplica):
+		return typeSlave
+	case i.Link.Is(session.RoleMaster):
+		return typeMaster
+	case i.Subs > 0:
 		return typePubSub
 	}
 	return typeNormal
@@ -282,7 +287,8 @@ func flagsOf(i session.ClientInfo, queued int) string {
 	for _, f := range []struct {
 		holds bool
 		flag  byte
-	}{{i.Monitors, 'O'}, {i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
+	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleReplica), 'S'}, {i.Link.Is(session.RoleMaster), 'M'},
+		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
 		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {
 			b.WriteByte(f.flag)

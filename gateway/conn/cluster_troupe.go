@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/importer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
@@ -48,6 +49,7 @@ var troupeRow = command.Row{
 		&troupeFiguresRow,
 		&troupeForgetRow,
 		&troupeHelpRow,
+		&importer.ImportRow,
 		&troupeMoveRow,
 		&troupeRebalanceRow,
 		&troupeRecoverRow,
@@ -166,6 +168,9 @@ var troupeHelpLines = []string{
 	"    command was called since the node started; the lines of its log since then; which names take the memory.",
 	"FORGET <node> [YES]",
 	"    Removes a node that is down. If keys are lost with it, YES says that this is meant.",
+	"IMPORT LOOK <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
+	"    The steps of `troupe import`; each answers how the import stands, as JSON. START and FILES remove all",
+	"    keys. After FILES, DATA brings the bytes of RDB files and AOFs, and none at their end.",
 	"MOVE <shard> <node>",
 	"    Moves a shard to a node, while it serves.",
 	"REBALANCE",

@@ -105,7 +105,11 @@ func helloReply(s *session.Session, w *reply.Writer) {
 	w.BulkString("mode")
 	w.BulkString(s.Port.Mode())
 	w.BulkString("role")
-	w.BulkString("master")
+	if s.Server.Limits.Load().Master != nil {
+		w.BulkString("replica")
+	} else {
+		w.BulkString("master")
+	}
 	w.BulkString("modules")
 	w.Array(0)
 }

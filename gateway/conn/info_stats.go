@@ -79,6 +79,7 @@ func okOrErr(ok bool) string {
 }
 
 func statsSection(w *report) {
+	_, servers := w.srv.Replicas.Status()
 	st, rates, synced := &w.srv.Stats, w.srv.Samples.Rates(), copying(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
@@ -90,7 +91,8 @@ func statsSection(w *report) {
 		"instantaneous_ops_per_sec", int64(rates.Commands),
 		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
 		"instantaneous_input_kbps", kilo(rates.In), "instantaneous_output_kbps", kilo(rates.Out),
-		"rejected_connections", st.Rejected.Load(), "sync_full", synced.Filled, "sync_partial_ok", synced.Resumed+synced.Adopted, "sync_partial_err", synced.Lapsed,
+		"rejected_connections", st.Rejected.Load(), "sync_full", synced.Filled+servers.Full,
+		"sync_partial_ok", synced.Resumed+synced.Adopted+servers.Resumed, "sync_partial_err", synced.Lapsed+servers.Lapsed,
 		"expired_keys", w.figures.Expired, "evicted_keys", w.figures.Evicted, "evicted_clients", st.EvictedClients.Load(),
 		"keyspace_hits", w.figures.Hits, "keyspace_misses", w.figures.Misses,
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
@@ -111,12 +113,18 @@ func replicationSection(w *report) {
 	d := w.srv.Env.Where.Load()
 	copies := d.InSync(d.Self)
 	last, safe := offsets(w.log)
-	w.fields("role", "master", "connected_slaves", len(copies))
+	servers, _ := w.srv.Replicas.Status()
+	id, last := shownStream(servers, last)
+	roleFields(w)
+	w.field("connected_slaves", len(servers)+len(copies))
 	if w.srv.Limits.Load().MinReplicas > 0 {
 		w.fields("min_slaves_good_slaves", d.Spare())
 	}
+	for i, c := range servers {
+		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
+	}
 	for i, m := range copies {
-		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
+		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
 	}
 	if c, ok := w.srv.Cluster.(session.Copying); ok {
 		st, marked := c.Copying(), 0
@@ -127,7 +135,7 @@ func replicationSection(w *report) {
 	}
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_copies", d.Copies, "troupe_copies_in_sync", d.Spare()+1,
-		"master_replid", noReplID, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
+		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
 	)
 }

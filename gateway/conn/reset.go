@@ -19,6 +19,10 @@ var resetRow = command.Row{
 }
 
 func reset(s *session.Session, r *session.LocalCall) {
+	if !s.Link.Is(session.RoleClient) {
+		r.Out.Error("ERR can only reset normal client connections")
+		return
+	}
 	s.Reset()
 	r.Out.Proto = s.Conn.W.Proto
 	r.Out.Simple("RESET")

@@ -15,7 +15,8 @@ import (
 )
 
 // Every node is a master, of the keys that it has. Its replicas are the nodes that have a copy of these, of all of them and
-// up to date: a write is answered once they all have it. They are masters, too, and answer for all keys.
+// up to date: a write is answered once they all have it. They are masters, too, and answer for all keys. Redis servers that
+// follow the cluster are replicas of the node that they are connected to. While the cluster follows a Redis, all nodes are replicas.
 
 var roleRow = command.Row{
 	Name:       "role",
@@ -68,18 +69,61 @@ var waitAOFRow = command.Row{
 }
 
 func role(s *session.Session, r *session.LocalCall) {
+	if m := s.Server.Limits.Load().Master; m != nil {
+		r.Out.Array(5)
+		r.Out.BulkString("slave")
+		r.Out.BulkString(m.Host)
+		r.Out.Int(int64(m.Port))
+		r.Out.BulkString(string(m.State))
+		r.Out.Int(s.Server.Importer.Offset())
+		return
+	}
 	last, safe := offsets(s.Conn.Log())
+	servers, _ := s.Server.Replicas.Status()
+	_, last = shownStream(servers, last)
 	copies := replicas(s)
 	r.Out.Array(3)
 	r.Out.BulkString("master")
 	r.Out.Int(last)
-	r.Out.Array(len(copies))
+	r.Out.Array(len(servers) + len(copies))
+	for _, c := range servers {
+		r.Out.Array(3)
+		r.Out.BulkString(c.Host)
+		r.Out.BulkInt(int64(c.Port))
+		r.Out.BulkInt(c.Acked)
+	}
 	for _, m := range copies {
 		r.Out.Array(3)
 		r.Out.BulkString(hostOf(s, m))
 		r.Out.BulkString(strconv.Itoa(portOf(s, m)))
 		r.Out.BulkString(strconv.FormatInt(safe, 10))
 	}
+}
+
+// shownStream returns the ID and the offset of the first replica's stream: tools compare these with a replica's own. Without Redis
+// servers as replicas the offset is that of the node's log.
+func shownStream(servers []session.ReplicaStatus, log int64) (id string, offset int64) {
+	if len(servers) == 0 {
+		return noReplID, log
+	}
+	return servers[0].ID, servers[0].Offset
+}
+
+// roleFields are the first fields of INFO's section Replication.
+func roleFields(w *report) {
+	l := w.srv.Limits.Load()
+	m := l.Master
+	if m == nil {
+		w.field("role", "master")
+		return
+	}
+	link, one := "down", map[bool]int{true: 1}
+	if m.State == session.MasterUp {
+		link = "up"
+	}
+	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
+		"master_sync_in_progress", one[m.State == session.MasterLoading], "slave_repl_offset", w.srv.Importer.Offset(),
+		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0: no Sentinel is to promote the cluster
 }
 
 // replicas returns the members that have a copy of all that this node has.
@@ -116,7 +160,8 @@ func milliseconds(r *session.LocalCall, i int) (int64, bool) {
 }
 
 // wait answers how many replicas have the writes of this connection, which all have that there are: their replies would not
-// be there else. At a port that stands for the whole cluster that is the least of any key.
+// be there else. At a port that stands for the whole cluster that is the least of any key. Redis servers that follow the
+// cluster at this node count when they have acknowledged.
 func wait(s *session.Session, r *session.LocalCall) {
 	wanted, ok := integer(r, 1, reply.ErrNotInteger)
 	if !ok {
@@ -126,12 +171,13 @@ func wait(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
+	servers := s.Server.Replicas.Acknowledged()
 	count := func() int64 {
 		d := s.Server.Env.Where.Load()
 		if s.Port.Cluster {
-			return int64(len(d.InSync(d.Self)))
+			return int64(len(d.InSync(d.Self)) + servers())
 		}
-		return int64(d.Spare())
+		return int64(d.Spare() + servers())
 	}
 	r.Until(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		s.Conn.Await() // the replies may have been suppressed

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -45,6 +47,27 @@ func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(answer
 		return
 	}
 	time.AfterFunc(askPatience, giveUp)
+}
+
+var errSilent = errors.New("its node does not answer")
+
+// Await is Ask for a goroutine that waits for the answer.
+func Await(ctx context.Context, n *Net, to directory.Number, t Topic, question []byte) ([]byte, error) {
+	type told struct {
+		answer []byte
+		ok     bool
+	}
+	answers := make(chan told, 1)
+	n.Ask(to, t, question, func(answer []byte, ok bool) { answers <- told{answer, ok} })
+	select {
+	case a := <-answers:
+		if !a.ok {
+			return nil, errSilent
+		}
+		return a.answer, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // askPatience is how long an answer is waited for.

@@ -2,9 +2,12 @@ package pubsub
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/words"
 )
 
 var publishRow = command.Row{
@@ -45,6 +48,9 @@ var spublishRow = command.Row{
 func publish(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h, name, message := of(s), r.Args[1], r.Args[2]
+		if f := s.Server.Feed; f != nil && f.Wanted() {
+			tellReplicas(f, r)
+		}
 		if r.Tx == nil {
 			r.Out.Int(int64(h.publish(k, name, message, s, h.senderOf(s))))
 			return
@@ -55,5 +61,15 @@ func publish(k kind) session.LocalHandler {
 			name, message = bytes.Clone(name), bytes.Clone(message)
 			r.Tx.Defer(func() { h.publish(k, name, message, nil, h.senderOf(s)) })
 		}
+	}
+}
+
+// tellReplicas sends a message to the Redis servers that follow the cluster, for their subscribers.
+func tellReplicas(f *feed.Feed, r *session.LocalCall) {
+	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), words.Clone(r.Args[1:])
+	if r.Tx == nil {
+		f.Tell(db, name, args...)
+	} else {
+		r.Tx.Defer(func() { f.Tell(db, name, args...) })
 	}
 }

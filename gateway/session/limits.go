@@ -32,6 +32,9 @@ func (s *Session) endTurn() {
 }
 
 func (s *Session) closeOverLimit() {
+	if !s.Link.Is(RoleClient) {
+		return // what waits for a replica is in its stream
+	}
 	class := ClassNormal
 	if s.Subs > 0 || s.Monitors {
 		class = ClassPubSub
@@ -52,7 +55,7 @@ const (
 
 // scarce tells whether there is a limit that commands must be checked against.
 func (l *Limits) scarce() bool {
-	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull
+	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Master != nil
 }
 
 // SetDiskFull tells whether the disk has no room for the node's log. Then writes are refused before they are executed.
@@ -101,6 +104,9 @@ func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
 // scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
 // room is decided then for all that it does.
 func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
+	if why := following(s, info); why != "" {
+		return why
+	}
 	l := s.input.settings
 	if s.router.full = false; l.MaxMemory > 0 {
 		r := &s.router
@@ -168,8 +174,11 @@ func HasRoom(srv *Server, node directory.Number) bool {
 
 // gate returns why a command with these flags must not run in the script that runs now.
 func gate(s *Session) func(command.Flag) reply.Error {
-	l, full := s.input.settings, s.router.full
+	l, full, readOnly := s.input.settings, s.router.full, readOnly(s)
 	return func(flags command.Flag) reply.Error {
+		if readOnly && flags&command.Write != 0 {
+			return errReadOnly
+		}
 		if full && flags&command.DenyOOM != 0 {
 			return errOOM
 		}
@@ -195,7 +204,7 @@ func (srv *Server) ReapIdle(now int64) {
 	}
 	for _, s := range srv.reapable(oldest) {
 		s.posts.whileOpen(func() {
-			if s.input.seen < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors {
+			if s.input.seen < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors && s.Link.Is(RoleClient) {
 				s.Conn.Close()
 			}
 			s.closeOverLimit()

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -174,7 +175,7 @@ func refusal(s *Session, q *queue) reply.Error {
 		if flags&command.DenyOOM != 0 && lacksRoom(s, c.Cmd, c.Args) {
 			return errOOM
 		}
-		if why := forbids(s.Server, l, flags); why != "" {
+		if why := cmp.Or(following(s, c.Cmd), forbids(s.Server, l, flags)); why != "" {
 			return why
 		}
 	}

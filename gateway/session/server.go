@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/settings/conf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
@@ -74,6 +75,7 @@ type Sagas interface {
 // whole.
 type Limits struct {
 	Access
+	Replication
 	MaxClients    int
 	MaxBulk       int64 // proto-max-bulk-len
 	MaxQuery      int64 // client-query-buffer-limit
@@ -82,7 +84,6 @@ type Limits struct {
 	KeepAlive     int   // tcp-keepalive, seconds
 	BusyMillis    int64 // busy-reply-threshold
 	ProtectedMode bool
-	MinReplicas   int  // min-replicas-to-write, 0: any number will do
 	CannotSave    bool // the keys could not be saved, so they must not change: stop-writes-on-bgsave-error
 	DiskFull      bool // the disk has no room for the node's log
 	Debug         DebugAccess
@@ -180,7 +181,10 @@ type Services struct {
 	Cluster  Cluster // nil: the node is not in a cluster
 	Shutdown Shutdown
 	Saves    Saves
-	Copies   Copies // nil: clients have none
+	Replicas Replicas
+	Importer Importer
+	Feed     *feed.Feed // takes what replicas are to hear besides changes of keys
+	Copies   Copies     // nil: clients have none
 }
 
 // Saves saves the keys of the whole cluster in a file of this node.

@@ -50,7 +50,8 @@ type ConnSettings struct {
 	// many of each.
 	Subs     int
 	SubKinds [3]int
-	Monitors bool // it sees the commands of all clients
+	Monitors bool             // it sees the commands of all clients
+	Link     *ReplicationLink // nil: it has nothing to do with replication. It is replaced, not changed.
 }
 
 // public is what other goroutines may read of a session.
@@ -172,6 +173,9 @@ func (s *Session) Closed() {
 		s.tx.unwatch()
 		leave(s)
 	})
+	if s.Link != nil && s.Link.Closed != nil {
+		s.Link.Closed()
+	}
 	s.Server.forget(s)
 }
 

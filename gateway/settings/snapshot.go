@@ -36,7 +36,7 @@ func (s *Store) limits() *session.Limits {
 		BusyMillis:    s.number("busy-reply-threshold"),
 		ProtectedMode: s.on("protected-mode"),
 		CannotSave:    s.saving().Refuses(),
-		MinReplicas:   s.replicas(),
+		Replication:   s.replication(),
 		Debug:         session.DebugAccess(s.number("enable-debug-command")),
 		Output:        readOutputLimits(s.text("client-output-buffer-limit")),
 		Slow: session.SlowLimits{
@@ -70,6 +70,10 @@ func (s *Store) clientMemory() int64 {
 
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
+	lfu, follows := policy.LFU(), s.master() != nil
+	if follows { // the master evicts
+		policy = keyspace.ParsePolicy("noeviction")
+	}
 	return &engine.Config{
 		MaxBulkLen:       s.number("proto-max-bulk-len"),
 		HashMaxEntries:   int(s.number("hash-max-listpack-entries")),
@@ -84,7 +88,7 @@ func (s *Store) engine() *engine.Config {
 		TrackedKeys:      s.number("tracking-table-max-keys"),
 		Notify:           engine.Class(s.number("notify-keyspace-events")),
 		Aging: keyspace.Aging{
-			LFU:       policy.LFU(),
+			LFU: lfu, NoExpiry: follows,
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
 		},
 		Eviction: engine.Eviction{

@@ -95,7 +95,7 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	add := func(shown, name string) {
 		if p := s.params[name]; p != nil && !p.internal && !seen[shown] {
 			seen[shown] = true
-			found = append(found, session.ConfigPair{Name: shown, Value: s.values[p].text})
+			found = append(found, session.ConfigPair{Name: shown, Value: s.shown(p)})
 		}
 	}
 	for _, pattern := range patterns {

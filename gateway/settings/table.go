@@ -37,13 +37,13 @@ const (
 
 // Reasons that several parameters share.
 const (
-	inMemory  = "this version holds data in memory only"
-	noFiles   = "it is about how Redis writes and reads its files"
-	noReplica = "of replicas, which this version does not have"
-	freesLazy = "values are always freed in small pieces, whatever it says"
-	fixedPort = "the address cannot change while the node runs"
-	databases = "there are always 16 databases"
-	protected = "can't set protected config"
+	inMemory    = "this version holds data in memory only"
+	noFiles     = "it is about how Redis writes and reads its files"
+	ownSnapshot = "each replica gets a snapshot of its own at once, through a temporary file"
+	freesLazy   = "values are always freed in small pieces, whatever it says"
+	fixedPort   = "the address cannot change while the node runs"
+	databases   = "there are always 16 databases"
+	protected   = "can't set protected config"
 )
 
 // Names of settings that nodes tell each other.
@@ -173,14 +173,19 @@ var table = append([]parameter{
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(directory.DefaultReplaceAfter)},
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, start: "0"},
 	{name: "min-replicas-max-lag", alias: "min-slaves-max-lag", kind: anyInt, start: "10"},
-	{name: "replica-serve-stale-data", alias: "slave-serve-stale-data", kind: toggle{}, start: "yes", kept: noReplica},
-	{name: "replica-read-only", alias: "slave-read-only", kind: toggle{}, start: "yes", kept: noReplica},
-	{name: "repl-backlog-size", kind: integer{min: 1, max: math.MaxInt64, memory: true}, start: "1048576", kept: noReplica},
-	{name: "repl-backlog-ttl", kind: anyLong, start: "3600", kept: noReplica},
-	{name: "repl-diskless-sync", kind: toggle{}, start: "yes", kept: noReplica},
-	{name: "repl-diskless-sync-delay", kind: anyInt, start: "5", kept: noReplica},
-	{name: "repl-ping-replica-period", alias: "repl-ping-slave-period", kind: integer{min: 1, max: math.MaxInt32}, start: "10", kept: noReplica},
-	{name: "repl-timeout", kind: integer{min: 1, max: math.MaxInt32}, start: "60", kept: noReplica},
+	{name: Master, kind: words{}, internal: true},
+	{name: MasterState, kind: words{}, internal: true},
+	{name: "masterauth", kind: words{}},
+	{name: "masteruser", kind: words{}},
+	{name: "replica-serve-stale-data", alias: "slave-serve-stale-data", kind: toggle{}, start: "yes"},
+	{name: "replica-read-only", alias: "slave-read-only", kind: toggle{}, start: "yes"},
+	{name: "repl-backlog-size", kind: integer{min: 1, max: math.MaxInt64, memory: true}, start: "1048576",
+		kept: "the backlog of a replica is all that it has not acknowledged, up to client-output-buffer-limit"},
+	{name: "repl-backlog-ttl", kind: anyLong, start: "3600"},
+	{name: "repl-diskless-sync", kind: toggle{}, start: "yes", kept: ownSnapshot},
+	{name: "repl-diskless-sync-delay", kind: anyInt, start: "5", kept: ownSnapshot},
+	{name: "repl-ping-replica-period", alias: "repl-ping-slave-period", kind: integer{min: 1, max: math.MaxInt32}, start: "10"},
+	{name: "repl-timeout", kind: integer{min: 1, max: math.MaxInt32}, start: "60"},
 
 	// Logs and monitors.
 	{name: "slowlog-log-slower-than", kind: integer{min: -1, max: math.MaxInt64}, start: "10000"},

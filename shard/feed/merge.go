@@ -15,6 +15,7 @@ type Merger struct {
 
 // pending is a saga that is not in the stream yet.
 type pending struct {
+	since    uint64    // the round of its first part
 	queued   int       // how many of its parts are in queues
 	commands []command // of the others
 }
@@ -53,13 +54,16 @@ func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 	return stream, m.out.err
 }
 
-// Settled returns how many of the rounds so far have all of their commits in the stream.
+// Settled returns how many of the rounds so far are in the stream, with all sagas that have a part in them.
 func (m *Merger) Settled() uint64 {
 	settled := m.round
 	for _, q := range m.queues {
 		if len(q) > 0 {
 			settled = min(settled, q[0].round-1)
 		}
+	}
+	for _, p := range m.sagas { // the order has no effect
+		settled = min(settled, p.since-1)
 	}
 	return settled
 }
@@ -69,7 +73,7 @@ func (m *Merger) queue(node int, e entry) {
 	m.queues[node] = append(m.queues[node], e)
 	if e.kind == part {
 		if m.sagas[e.saga] == nil {
-			m.sagas[e.saga] = &pending{}
+			m.sagas[e.saga] = &pending{since: m.round}
 		}
 		m.sagas[e.saga].queued++
 	}

@@ -26,12 +26,14 @@ var ErrNotThere = errors.New("Troupe does not have yet")
 // Options are what Read needs to know.
 type Options struct {
 	Config *engine.Config // decides which collections are small
-	Now    int64          // Unix milliseconds; keys whose time has come are left out
+	Now    int64          // Unix milliseconds; keys whose time has come are left out, unless Config says NoExpiry
 	Shards int
 	Shard  func(slot uint16) int
 	// Take takes operations for a keyspace.Import of a shard. They are to be carried out in the order of
 	// the calls, by one Import or by one each. It returns the memory for the next ones, or nil. An error ends the reading.
 	Take func(shard int, ops []byte) (next []byte, err error)
+	// Progress, if not nil, is told now and then how many more keys were read.
+	Progress func(keys int)
 }
 
 // Summary is what a file had.
@@ -43,7 +45,7 @@ type Summary struct {
 	Bytes      int64
 	Properties map[string]string
 	Libraries  []string // the code of libraries of functions
-	Rest       []byte // what was read beyond the end of the file
+	Rest       []byte   // what was read beyond the end of the file
 }
 
 // Error tells where a file or a payload is wrong.
@@ -75,6 +77,7 @@ type reader struct {
 	key     []byte   // the present one
 	idle    int64    // of the next key, -1: unknown
 	often   int
+	told    int // keys, to Progress
 }
 
 // Read reads an RDB file, of Redis 2.4 to 8.8 and Valkey up to 9.1. It reads up to its end, and perhaps
@@ -231,7 +234,7 @@ func (r *reader) entry(kind byte) {
 }
 
 // over tells whether the present key has expired.
-func (r *reader) over() bool { return r.Expiry != 0 && r.Expiry <= r.Now }
+func (r *reader) over() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
 
 // takeFull gives the operations so far of a large value away.
 func (r *reader) takeFull() {
@@ -250,6 +253,10 @@ func (r *reader) take(shard int) {
 	ops := r.batches[shard]
 	if r.err != nil || len(ops) == 0 {
 		return
+	}
+	if r.Progress != nil {
+		r.Progress(r.Keys - r.told)
+		r.told = r.Keys
 	}
 	next, err := r.Take(shard, ops)
 	if err != nil {

@@ -19,6 +19,12 @@ var (
 // Test runs sequences on a redis-server and the nodes of a Troupe, in both protocols: as many as the flags say, or else few.
 func Test(t testing.TB, redis string, troupe []string, few uint64) {
 	t.Helper()
+	TestWith(t, redis, troupe, few, func(Sequence) func() { return func() {} })
+}
+
+// TestWith is Test that calls before for each sequence, and its result while both servers have the sequence's keys.
+func TestWith(t testing.TB, redis string, troupe []string, few uint64, before func(Sequence) (after func())) {
+	t.Helper()
 	grammar, err := ReadGrammar(redis)
 	if err != nil {
 		t.Fatal(err)
@@ -47,8 +53,10 @@ func Test(t testing.TB, redis string, troupe []string, few uint64) {
 	for seed := *first; seed < *first+few; seed++ {
 		resp := 2 + int(seed%2)
 		seq := Make(grammar, payloads, seed, *length, len(troupe))
+		after := before(seq)
 		d, err := match(resp).Run(seq)
 		if d == nil && err == nil {
+			after()
 			continue
 		}
 		if d == nil {

@@ -1,0 +1,169 @@
+package robustness
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/bench/conformance/sequences"
+)
+
+// TestReplicasFollowAnySequence: whatever clients send, a redis-server that follows three nodes has their keys, and so has a node
+// that follows a redis-server. Neither needs a second snapshot for that.
+func TestReplicasFollowAnySequence(t *testing.T) {
+	t.Parallel()
+	var addrs []string
+	for _, n := range startCluster(t, 3, withDebug...).nodes {
+		addrs = append(addrs, n.addr())
+	}
+	source, out, in := startRedis(t).Addr, startRedis(t).Addr, startNode(t, withDebug...).Addr
+	replicate(t, out, addrs[0])
+	replicate(t, in, source)
+	id := infoField(t, out, "master_replid")
+	const few = 8
+	sequences.TestWith(t, source, addrs, few, func(seq sequences.Sequence) (after func()) {
+		for _, setting := range append([][2]string{{"hll-sparse-max-bytes", "3000"}}, seq.Setup...) {
+			if setting[0] == "hll-sparse-max-bytes" { // which decides the bytes of a value
+				must(t, out, "CONFIG", "SET", setting[0], setting[1])
+				must(t, in, "CONFIG", "SET", setting[0], setting[1])
+			}
+		}
+		return func() {
+			awaitEqual(t, fmt.Sprint("out, seed ", seq.Seed), out, addrs[0])
+			awaitEqual(t, fmt.Sprint("in, seed ", seq.Seed), in, source)
+			troupeImport(t, in, 0, "are equal", "check")
+		}
+	})
+	if st := importStatus(t, in); st.Syncs != 1 || infoField(t, out, "master_replid") != id {
+		t.Errorf("a replica has synchronized again; the import: %+v", st)
+	}
+}
+
+// TestRedisReplicatesCluster: a redis-server follows three nodes under load, over a link that breaks, a move and a failover. It
+// never shows half of a transaction, nor does a file of redis-cli --rdb, and it is equal in the end.
+func TestRedisReplicatesCluster(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, withDebug...)
+	first, replica := c.nodes[0], startRedis(t)
+	fillLarge(t, first.addr())
+	stops := []func() int64{keepWriting(t, first.client(2), true), keepWriting(t, c.nodes[1].client(2), true)}
+	link := newFrailLink(t, first.addr())
+	replicate(t, replica.Addr, link.addr)
+	reader := dial(t, replica.Addr)
+	auditUntil := func(line string, n int) {
+		eventually(t, line, func() bool {
+			audit(t, reader)
+			return strings.Count(replica.Log(), line) >= n
+		})
+	}
+	link.mean.Store(20_000)
+	auditUntil("Successful partial resynchronization", 5)
+	link.mean.Store(0)
+
+	dir := t.TempDir()
+	if out, err := exec.Command("redis-cli", "-u", "redis://"+c.nodes[2].addr(), "--rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
+		t.Fatalf("redis-cli --rdb: %v\n%s", err, out)
+	}
+	loaded := startRedis(t, "--dir", dir).Addr
+	awaitField(t, loaded, "loading", "0")
+	if audit(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
+		t.Error("the file lacks keys")
+	}
+	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c", "RENAME {l}hash d", "FUNCTION FLUSH"} {
+		first.order(strings.Fields(line)...)
+	}
+	for _, stop := range stops {
+		stop()
+	}
+	awaitEqual(t, "after broken links", replica.Addr, first.addr())
+	first.order("DEL", "a", "b", "c", "d", "{l}set", "{l}zset", "{l}list", "{l}stream")
+
+	stop := keepWriting(t, first.client(2), true)
+	const synced = "sync: Finished with success"
+	view, to := first.view(), c.nodes[1]
+	if view.Shards[0].Owner == memberOf(view, to.name).Number {
+		to = first
+	}
+	first.order("TROUPE", "MOVE", "0", to.name)
+	auditUntil(synced, 2)
+	c.await("copies of all shards", func() string {
+		if len(first.view().Moves) > 0 || infoField(t, first.addr(), "troupe_copies_in_sync") != "2" {
+			return "not yet"
+		}
+		return ""
+	})
+	n := strings.Count(replica.Log(), synced)
+	c.nodes[2].kill()
+	auditUntil(synced, n+1)
+	stop()
+	awaitEqual(t, "after a failover", replica.Addr, first.addr())
+}
+
+// TestPropagatesAsRedis: the replication stream has the commands that a redis-server's has.
+func TestPropagatesAsRedis(t *testing.T) {
+	t.Parallel()
+	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIRE b -1
+		GETSET a 3|INCRBYFLOAT a 0.5|GETDEL a|HINCRBYFLOAT h f 1.5|MSET a 1 b 2 c 3|DEL a b|DEL a|SADD s x|SADD s x|SPOP s
+		RPUSH l a b c d e|BRPOP l 0|LMOVE l l LEFT RIGHT|LMPOP 2 none l LEFT COUNT 9|ZADD z 1 a 2 b|BZPOPMIN z 0|ZMPOP 1 z MAX COUNT 3
+		XADD x 1-* f v|XADD x MAXLEN ~ 1 2-1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c NOACK STREAMS x >|PUBLISH news hello
+		MULTI|GET c|INCR c|EXEC|MULTI|INCR a|FLUSHDB|SELECT 2|INCR b|SWAPDB 2 3|INCR a|EXEC
+		EVAL redis.call('INCR','a')redis.call('INCR','b') 0|MOVE a 5|FLUSHALL|SET the end`
+	streamOf := func(addr string) string {
+		must(t, addr, "CONFIG", "SET", "repl-ping-replica-period", "3600")
+		socket, err := net.Dial("tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer socket.Close()
+		_ = socket.SetDeadline(time.Now().Add(limit))
+		fmt.Fprint(socket, "SYNC\r\n")
+		in, size := bufio.NewReader(socket), 0
+		_, _ = in.ReadString('$')
+		_, _ = fmt.Fscanln(in, &size)
+		_, _ = in.Discard(size)
+		c := dial(t, addr)
+		for line := range strings.Lines(strings.ReplaceAll(script, "|", "\n")) {
+			do(t, c, strings.Fields(line)...)
+		}
+		for text := ""; ; {
+			switch line, err := in.ReadString('\n'); {
+			case err != nil:
+				t.Fatalf("%v after%s", err, text)
+			case line == "end\r\n":
+				return text
+			case line[0] == '*':
+				text += "\n"
+			case line[0] != '$':
+				text += strings.TrimSpace(line) + " "
+			}
+		}
+	}
+	if want, got := streamOf(startRedis(t).Addr), streamOf(startNode(t).Addr); got != want {
+		t.Errorf("redis-server propagates:%s\nand Troupe:%s", want, got)
+	}
+}
+
+// TestWaitCountsRedisReplica: a replica that WAIT counts has the write, also the removal of keys that were evicted.
+func TestWaitCountsRedisReplica(t *testing.T) {
+	t.Parallel()
+	node, replica := startNode(t, withDebug...).Addr, startRedis(t).Addr
+	replicate(t, replica, node)
+	id := infoField(t, node, "master_replid")
+	for i := range 10 {
+		must(t, node, "MSET", "a", strconv.Itoa(i), "b", "x")
+		if n, got := must(t, node, "WAIT", "1", "0"), must(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
+			t.Fatalf("WAIT says %s, and the replica has %s for %d", n.Text, got.Text, i)
+		}
+	}
+	must(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
+	eventually(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
+	if now := infoField(t, replica, "master_replid"); now != id {
+		t.Errorf("the replica follows the stream %s, not %s", now, id)
+	}
+}

@@ -1,0 +1,221 @@
+package robustness
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/importer"
+	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// troupeImport runs `troupe import` for a node, and expects an exit code and a text in what it says.
+func troupeImport(t *testing.T, addr string, code int, says string, args ...string) {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(addr)
+	p := launch(t, nil, slices.Concat([]string{"import"}, args, []string{"--host", host, "--port", port})...)
+	got := p.exitCode(t)
+	if text := p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), says) {
+		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, says, text)
+	}
+}
+
+func importStatus(t *testing.T, addr string) (st importer.Status) {
+	t.Helper()
+	time.Sleep(5 * time.Millisecond) // it is asked in loops
+	if err := json.Unmarshal(must(t, addr, "TROUPE", "IMPORT", "STATUS").Text, &st); err != nil {
+		t.Fatal(err)
+	}
+	return st
+}
+
+// awaitSync waits until an import follows, after it has copied all keys so often or more.
+func awaitSync(t *testing.T, addr string, syncs int) {
+	t.Helper()
+	eventually(t, "an import that follows", func() bool {
+		st := importStatus(t, addr)
+		return st.Phase == importer.Following && st.Syncs >= syncs
+	})
+}
+
+func expectReply(t *testing.T, addr, part string, args ...string) {
+	t.Helper()
+	if got := do(t, dial(t, addr), args...); !strings.Contains(got, part) {
+		t.Errorf("%q: %s, expected %s", args, got, part)
+	}
+}
+
+// TestImport is README's way in, under load and over a link that breaks: no acknowledged write is lost, none is there twice.
+func TestImport(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, withDebug...).nodes
+	first, other := nodes[0].addr(), nodes[1].addr()
+	source := startRedis(t, "--repl-backlog-size", "64mb", "--user", "mover", "on", ">secret", "~*", "+@all").Addr
+	fillLarge(t, source)
+	stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, MaxRetries: -1, ReadTimeout: limit}), true)
+	link := newFrailLink(t, source)
+	from := "redis://mover:secret@" + link.addr
+	must(t, first, "SET", "old", "1")
+	blocked := dial(t, other)
+	_ = blocked.SendRaw([]byte("BLPOP list1 0\r\n"))
+	troupeImport(t, first, 1, "WRONGPASS", "redis://mover:wrong@"+source)
+	troupeImport(t, first, 1, "--yes", from)
+	troupeImport(t, first, 0, "follows each change", from, "--yes")
+	if v, err := blocked.Read(limit); v.Kind != wire.Error {
+		t.Errorf("a client that was blocked gets %s %v", v.Format(), err)
+	}
+	for _, key := range accounts {
+		expectReply(t, other, "READONLY", "SET", key, "1")
+		expectReply(t, other, "READONLY", "EVAL", "redis.call('DEL', KEYS[1])", "1", key)
+	}
+	expectReply(t, other, "connected", "ROLE")
+
+	link.mean.Store(20_000)
+	reader := dial(t, other)
+	eventually(t, "links that go on", func() bool {
+		audit(t, reader)
+		return importStatus(t, other).Resumes >= 10
+	})
+	link.mean.Store(0)
+	writer := dial(t, source)
+	do(t, writer, "SET", "mended", "1")
+	do(t, writer, "WAIT", "1", "0")
+	awaitSync(t, other, 1)
+	troupeImport(t, other, 0, "are equal", "check")
+	troupeImport(t, other, 0, "pause of writes", "switch")
+	expectReply(t, source, "NOREPLICAS", "SET", "late", "1")
+	if want, got := stop(), must(t, other, "GET", "counter"); string(got.Text) != fmt.Sprint(want) {
+		t.Errorf("the source has acknowledged %d increments, and the counter is %s", want, got.Text)
+	}
+	awaitEqual(t, "after the switch", other, source)
+	for _, n := range nodes {
+		n.order("INCR", "counter")
+	}
+}
+
+// TestImportNeverDiffersSilently: a check finds each kind of difference, a stream that is lost is replaced by a snapshot, and a
+// command that fails ends the import.
+func TestImportNeverDiffersSilently(t *testing.T) {
+	t.Parallel()
+	node := target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	source := startRedis(t, "--repl-diskless-sync", "no").Addr
+	run := func(addr, lines string) {
+		for line := range strings.SplitSeq(lines, "|") {
+			must(t, addr, strings.Fields(line)...)
+		}
+	}
+	run(source, "MSET gone 1 text 1 time 1|RPUSH l a b|SADD s 1|ZADD z 1 a|HSET h a 1|XADD x 1 a 1|PFADD p a")
+	replicate(t, node, source)
+	run(node, "CONFIG SET replica-read-only no|DEL gone|SET text 2|EXPIRE time 900|RPOPLPUSH l l|SADD s 2|ZADD z 2 a|HSET h a 2|"+
+		"XGROUP CREATE x g 0|PFADD p b|SET more 1")
+	awaitSync(t, node, 1)
+	troupeImport(t, node, 1, "10 keys in 10 slots differ", "check")
+
+	run(source, "DEBUG CHANGE-REPL-ID|CLIENT KILL TYPE replica")
+	awaitSync(t, node, 2)
+	awaitEqual(t, "after a second snapshot", node, source)
+
+	run(node, "SET l text")
+	run(source, "RPUSH l c")
+	eventually(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	troupeImport(t, node, 1, `"RPUSH l" has failed here: WRONGTYPE`, "status")
+	troupeImport(t, node, 1, "does not follow", "switch")
+	awaitField(t, node, "master_link_status", "down")
+	troupeImport(t, node, 0, "takes writes", "stop")
+	expectReply(t, node, "master", "ROLE")
+}
+
+// TestImportRedisCluster imports three masters under load, between which a slot moves meanwhile.
+func TestImportRedisCluster(t *testing.T) {
+	t.Parallel()
+	var masters, ids []string
+	for i := range 3 {
+		addr := startRedis(t, "--cluster-enabled", "yes").Addr
+		must(t, addr, "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
+		must(t, addr, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*slot.Count/3), fmt.Sprint((i+1)*slot.Count/3-1))
+		must(t, addr, "FUNCTION", "LOAD", library)
+		host, port, _ := net.SplitHostPort(addr)
+		for _, earlier := range masters {
+			must(t, earlier, "CLUSTER", "MEET", host, port, string(must(t, addr, "CONFIG", "GET", "cluster-port").Elems[1].Text))
+		}
+		masters, ids = append(masters, addr), append(ids, string(must(t, addr, "CLUSTER", "MYID").Text))
+	}
+	node := startNode(t, withDebug...).Addr
+	for _, addr := range masters {
+		c := dial(t, addr)
+		eventually(t, "a Redis Cluster", func() bool {
+			v, _ := c.Do(limit, "CLUSTER", "INFO")
+			return bytes.Contains(v.Text, []byte("cluster_state:ok"))
+		})
+	}
+	stop := keepWriting(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: limit}), false)
+	const key, in = "b", "3300" // of the first master
+	must(t, masters[0], "SET", key, "moves")
+	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
+	must(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
+	eventually(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
+
+	host, port, _ := net.SplitHostPort(masters[2])
+	must(t, masters[2], "CLUSTER", "SETSLOT", in, "IMPORTING", ids[0])
+	must(t, masters[0], "CLUSTER", "SETSLOT", in, "MIGRATING", ids[2])
+	must(t, masters[0], "MIGRATE", host, port, key, "0", "30000")
+	for _, addr := range slices.Backward(masters) {
+		must(t, addr, "CLUSTER", "SETSLOT", in, "NODE", ids[2])
+	}
+	awaitSync(t, node, 2)
+	troupeImport(t, node, 0, "are equal", "check")
+	troupeImport(t, node, 0, "pause of writes", "switch")
+	stop()
+	awaitEqual(t, "after the switch", node, masters...)
+}
+
+// TestImportFiles: RDB files and AOFs of each form. Keys do not expire while an AOF is read, as later commands may prolong them.
+func TestImportFiles(t *testing.T) {
+	t.Parallel()
+	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled", "yes").Addr
+	must(t, source, "FUNCTION", "LOAD", library)
+	must(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
+	for _, preamble := range []string{"yes", "no"} {
+		must(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
+		stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, DB: 3}), true)
+		must(t, source, "BGREWRITEAOF")
+		awaitField(t, source, "aof_rewrite_in_progress", "0")
+		stop()
+		troupeImport(t, node, 0, "Imported", filepath.Join(dir, "appendonlydir"), "--yes")
+		awaitEqual(t, "preamble "+preamble, node, source)
+	}
+	must(t, source, "SAVE")
+	file := filepath.Join(dir, "dump.rdb")
+	troupeImport(t, node, 0, "Imported", file, "--yes")
+	awaitEqual(t, "an RDB file", node, source)
+
+	whole, _ := os.ReadFile(file)
+	try := func(content []byte, code int, says string) {
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		troupeImport(t, node, code, says, file, "--yes")
+	}
+	aof := func(lines string) (b []byte) {
+		for line := range bytes.SplitSeq([]byte(lines), []byte("|")) {
+			b = append(b, wire.Command(bytes.Fields(line)...)...)
+		}
+		return b
+	}
+	try([]byte("hello"), 1, "neither an RDB file nor an AOF")
+	try(whole[:len(whole)-20], 1, "ends too early; the cluster is empty now")
+	try(aof("CONFIG SET requirepass mine"), 1, "writes nothing")
+	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was left out")
+	expectReply(t, node, "3", "INCR", "k")
+}

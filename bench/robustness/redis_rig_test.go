@@ -1,0 +1,217 @@
+package robustness
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+// What the tests of replication with Redis servers share.
+
+var withDebug = []string{"--enable-debug-command", "yes"}
+
+// startRedis starts a redis-server that serves replicas at once, and crashes as a replica if a command of its master fails.
+func startRedis(t *testing.T, args ...string) *target.Server {
+	return target.StartRedis(t, slices.Concat(withDebug, []string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
+}
+
+// must sends a command on a connection of its own, and fails the test on an error reply.
+func must(t testing.TB, addr string, args ...string) wire.Value {
+	t.Helper()
+	c := dial(t, addr)
+	defer c.Close()
+	v, err := c.Do(patience, args...)
+	if err != nil || v.Kind == wire.Error {
+		t.Fatalf("%.200q at %s: %s %v", args, addr, v.Format(), err)
+	}
+	return v
+}
+
+// replicate makes a server a replica, and waits until it follows.
+func replicate(t *testing.T, replica, master string) {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(master)
+	must(t, replica, "REPLICAOF", host, port)
+	awaitField(t, replica, "master_link_status", "up")
+}
+
+func awaitField(t *testing.T, addr, field, value string) {
+	t.Helper()
+	eventually(t, field+":"+value, func() bool {
+		time.Sleep(10 * time.Millisecond)
+		return infoField(t, addr, field) == value
+	})
+}
+
+// contents describes all keys of servers, by database and name. It uses nothing of the code under test.
+func contents(t *testing.T, addrs ...string) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	for _, addr := range addrs {
+		c := dial(t, addr)
+		for db := 0; db < 16 && !strings.Contains(do(t, c, "SELECT", strconv.Itoa(db)), "ERR"); db++ {
+			keys, _ := c.Do(limit, "KEYS", "*")
+			for _, key := range keys.Elems {
+				k := string(key.Text)
+				about := do(t, c, "DEBUG", "DIGEST-VALUE", k) + do(t, c, "PEXPIRETIME", k)
+				groups, _ := c.Do(limit, "XINFO", "GROUPS", k)
+				for _, g := range groups.Elems { // without entries-read and lag, which Redis does not replicate
+					about += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
+				}
+				all[fmt.Sprintf("%d %q", db, k)] = about
+			}
+		}
+		all["libraries"] = do(t, c, "FUNCTION", "LIST", "WITHCODE")
+		c.Close()
+	}
+	return all
+}
+
+// awaitEqual waits until a replica has what its masters have.
+func awaitEqual(t *testing.T, what, replica string, masters ...string) {
+	t.Helper()
+	for end := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
+		want, got := contents(t, masters...), contents(t, replica)
+		if maps.Equal(want, got) {
+			return
+		}
+		if time.Now().After(end) {
+			for key, about := range want {
+				if got[key] == about {
+					delete(want, key)
+					delete(got, key)
+				}
+			}
+			t.Fatalf("%s: the master has\n%.2000s\nand the replica\n%.2000s", what, fmt.Sprint(want), fmt.Sprint(got))
+		}
+	}
+}
+
+const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+
+// fillLarge stores values of all types that take several batches and slices.
+func fillLarge(t *testing.T, addr string) {
+	must(t, addr, "EVAL", `for i = 1, 17000, 10 do
+		local a, b = {}, {}
+		for j = i, i+9 do a[#a+1] = 'member'..j; b[#b+1] = j/3; b[#b+1] = 'member'..j end
+		redis.call('RPUSH', '{l}list', unpack(a)) redis.call('SADD', '{l}set', unpack(a)) redis.call('ZADD', '{l}zset', unpack(b))
+		redis.call('HSET', '{l}hash', unpack(b)) redis.call('XADD', '{l}stream', '*', unpack(b))
+	end`, "5", "{l}list", "{l}set", "{l}zset", "{l}hash", "{l}stream")
+	must(t, addr, "SETRANGE", "{l}string", "3000000", "end")
+	must(t, addr, "FUNCTION", "LOAD", library)
+}
+
+// accounts add up to 0 at any moment, see keepWriting.
+var accounts = spreadKeys("account", 8, 16)
+
+// keepWriting writes through a client until stop is called, and does not mind errors. With transfers it also moves amounts between
+// accounts. stop returns how many increments of the key "counter" were acknowledged.
+func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop func() int64) {
+	var counted atomic.Int64
+	var ended atomic.Bool
+	var writers sync.WaitGroup
+	ctx := context.Background()
+	for range 2 {
+		writers.Go(func() {
+			for ; !ended.Load(); time.Sleep(time.Millisecond) {
+				p, k := c.Pipeline(), strconv.Itoa(rand.IntN(20))
+				count := p.Incr(ctx, "counter")
+				p.RPush(ctx, "list"+k, rand.Int())
+				p.SAdd(ctx, "set"+k, rand.Int(), rand.Int())
+				p.SPop(ctx, "set"+k)
+				p.Do(ctx, "XADD", "stream"+k, "MAXLEN", "~", "5", "*", "a", "b")
+				p.Incr(ctx, "brief"+k)
+				p.PExpire(ctx, "brief"+k, time.Duration(1+rand.IntN(40))*time.Millisecond)
+				if _, _ = p.Exec(ctx); count.Val() > 0 {
+					counted.Add(1)
+				}
+				if transfers {
+					from, to, tx := accounts[rand.IntN(len(accounts))], accounts[rand.IntN(len(accounts))], c.TxPipeline()
+					tx.DecrBy(ctx, from, 7)
+					tx.IncrBy(ctx, to, 7)
+					_, _ = tx.Exec(ctx)
+					c.Eval(ctx, "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2])", []string{from, to})
+					c.LMove(ctx, "list"+k, "list0", "LEFT", "RIGHT")
+				}
+			}
+		})
+	}
+	stop = func() int64 {
+		ended.Store(true)
+		writers.Wait()
+		c.Close()
+		return counted.Load()
+	}
+	t.Cleanup(func() { stop() })
+	eventually(t, "a write", func() bool { return counted.Load() > 5 })
+	return stop
+}
+
+// audit fails the test if the accounts at a server do not add up.
+func audit(t *testing.T, c *wire.Conn) {
+	t.Helper()
+	v, err := c.Do(limit, append([]string{"MGET"}, accounts...)...)
+	sum := 0
+	for _, e := range v.Elems {
+		n, _ := strconv.Atoi(string(e.Text))
+		sum += n
+	}
+	if err != nil || sum != 0 {
+		t.Fatalf("half of a transaction can be seen: %s %v", v.Format(), err)
+	}
+}
+
+// frailLink is a way to a server whose connections break after a random number of the server's bytes.
+type frailLink struct {
+	addr string
+	mean atomic.Int64 // of that number; 0: they do not break
+}
+
+func newFrailLink(t *testing.T, to string) *frailLink {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	f := &frailLink{addr: l.Addr().String()}
+	go func() {
+		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
+			go f.carry(near, to)
+		}
+	}()
+	return f
+}
+
+func (f *frailLink) carry(near net.Conn, to string) {
+	defer near.Close()
+	far, err := net.Dial("tcp", to)
+	if err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(far, near)
+		far.Close()
+	}()
+	for b := make([]byte, 16<<10); err == nil; {
+		var n int
+		n, err = far.Read(b)
+		if mean := int(f.mean.Load()); mean > 0 && rand.IntN(mean) < n {
+			n, err = rand.IntN(n), io.EOF
+		}
+		_, _ = near.Write(b[:n])
+	}
+}

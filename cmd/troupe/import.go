@@ -1,0 +1,277 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/importer"
+)
+
+// importPoll is how often the node is asked how far an import is.
+const importPoll = 100 * time.Millisecond
+
+func importCommand() *cobra.Command {
+	node := &remote{}
+	var sure confirmation
+	cmd := &cobra.Command{
+		Use:   "import SOURCE",
+		Short: "Move in from a Redis that keeps running, or from its files",
+		Long: "Makes the cluster a copy of SOURCE; what it had before is removed.\n\n" +
+			"SOURCE is redis://[[user]:password@]host[:port] (rediss:// for TLS): a Redis, or any node of a Redis Cluster. " +
+			"The cluster copies its keys and then follows each change, as a replica does, also after this command has ended. " +
+			"Clients can read here meanwhile, and write after `troupe import switch`.\n\n" +
+			"Or SOURCE is files on this machine: one or more RDB files, an AOF, or an appendonlydir.",
+		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n  troupe import /var/lib/redis/dump.rdb",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			defer node.close()
+			m := newImporting(c, node)
+			switch {
+			case len(args) == 0:
+				return errors.New("name a source: `troupe import redis://HOST:PORT`, or `troupe import dump.rdb`")
+			case len(args) == 1 && strings.Contains(args[0], "://"):
+				return m.fromServer(args[0], func() error { return m.mayReplace(c, &sure) })
+			}
+			return m.fromFiles(args, func() error { return m.mayReplace(c, &sure) })
+		},
+	}
+	sure.add(cmd)
+	node.addFlags(cmd.PersistentFlags())
+	add := func(name string, run func(*importing) error, short, long string) {
+		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			return run(newImporting(c, node))
+		}})
+	}
+	add("status", (*importing).status, "Say how far the import is", "Says how far the import is. It ends with an error if that has failed.")
+	add("check", (*importing).check, "Read the source a second time, and compare every key",
+		"Reads the source a second time while it serves, and compares every key, value and expiry as of one moment. It ends with an error if any differs.")
+	add("switch", (*importing).switchOver, "Stop writes at the source, and take them here",
+		"Pauses writes at the source, waits for the last of them, and lets clients write here. The source keeps its keys, and refuses writes from then on, so that none is lost there.")
+	add("stop", (*importing).stop, "Stop following, and leave the source as it is",
+		"Ends the import, as REPLICAOF NO ONE does. The cluster keeps what it has and takes writes; so does the source.")
+	return cmd
+}
+
+// importing is a run of `troupe import`.
+type importing struct {
+	ctx   context.Context
+	node  *remote
+	out   io.Writer
+	began time.Time
+	shown time.Time // when progress was shown last
+	open  bool      // the cursor stands behind that
+}
+
+func newImporting(c *cobra.Command, node *remote) *importing {
+	return &importing{ctx: c.Context(), node: node, out: c.OutOrStdout(), began: time.Now(), shown: time.Now()}
+}
+
+// ask sends TROUPE IMPORT with these words.
+func (m *importing) ask(words ...string) (st importer.Status, err error) {
+	text, err := m.node.ask(append([]string{"TROUPE", "IMPORT"}, words...)...)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &st)
+	}
+	return st, err
+}
+
+func (m *importing) say(format string, args ...any) {
+	m.erase()
+	fmt.Fprintln(m.out, lines(fmt.Sprintf(format, args...), m.out))
+}
+
+// progress shows a line that the next one replaces, or without a terminal one every few seconds.
+func (m *importing) progress(line string) {
+	const every = 5 * time.Second
+	if m.erase(); terminal.Is(m.out) {
+		fmt.Fprintf(m.out, "%.*s", terminal.Width(m.out)-1, line)
+		m.open = true
+	} else if time.Since(m.shown) >= every {
+		fmt.Fprintln(m.out, line)
+		m.shown = time.Now()
+	}
+}
+
+func (m *importing) erase() {
+	if m.open {
+		fmt.Fprint(m.out, "\r\x1b[K")
+		m.open = false
+	}
+}
+
+// await shows what look says of the status, until that is nothing.
+func (m *importing) await(look func(*importer.Status) string) (importer.Status, error) {
+	defer m.erase()
+	for {
+		st, err := m.ask("STATUS")
+		if err != nil {
+			return st, err
+		}
+		if st.Phase == importer.Failed || st.Phase == importer.None {
+			return st, errors.New(importSentence(&st))
+		}
+		line := look(&st)
+		if line == "" {
+			return st, nil
+		}
+		m.progress(line)
+		select {
+		case <-time.After(importPoll):
+		case <-m.ctx.Done():
+			return st, errors.New("the cluster goes on by itself: see `troupe import status`, or end it with `troupe import stop`")
+		}
+	}
+}
+
+// mayReplace asks before keys are removed.
+func (m *importing) mayReplace(c *cobra.Command, sure *confirmation) error {
+	text, err := m.node.ask("INFO", "keyspace", "cluster")
+	switch {
+	case err != nil:
+		return err
+	case strings.Contains(text, ":keys="):
+		return sure.ask(c, "The cluster has keys. An import removes all of them.")
+	case strings.Contains(text, "cluster_enabled:1"): // the node counts only its own
+		return sure.ask(c, "An import removes all keys that other nodes of the cluster may have.")
+	}
+	return nil
+}
+
+func (m *importing) fromServer(source string, confirm func() error) error {
+	st, err := m.ask("LOOK", source)
+	if err != nil {
+		return err
+	}
+	s, what := &st.Source, "Redis "+st.Source.Version
+	if len(s.Masters) > 1 {
+		what = fmt.Sprintf("a cluster of %s with %d masters", what, len(s.Masters))
+	}
+	if s.Version != "" {
+		m.say("%s is %s: %s keys in %s MB.", s.Address, what, count(s.Keys), count(s.Memory>>20+1))
+	}
+	if len(s.Lacking) > 0 {
+		m.say("Its clients have used commands that Troupe does not have: %s.", strings.Join(s.Lacking, ", "))
+	}
+	if err := confirm(); err != nil {
+		return err
+	}
+	if _, err := m.ask("START", source); err != nil {
+		return err
+	}
+	m.began = time.Now()
+	copying := m.began
+	st, err = m.await(func(st *importer.Status) string {
+		switch st.Phase {
+		case importer.Following:
+			return ""
+		case importer.Copying:
+			return importSentence(st) + timeLeft(copying, st.Keys, st.Source.Keys)
+		}
+		copying = time.Now()
+		return importSentence(st)
+	})
+	if err == nil {
+		m.say("Copied %s keys in %.1f s. The cluster follows each change now, and clients can read here.", count(st.Keys), time.Since(m.began).Seconds())
+		m.say("Next: `troupe import check` compares the two, `troupe import switch` moves the writes here.")
+	}
+	return err
+}
+
+// timeLeft is a sentence about work that began then, "" if there is nothing to say yet.
+func timeLeft(began time.Time, done, of int64) string {
+	if done == 0 || done >= of || time.Since(began) < time.Second {
+		return ""
+	}
+	return " About " + length(time.Duration(float64(time.Since(began))*float64(of-done)/float64(done))) + " left."
+}
+
+func importSentence(st *importer.Status) string {
+	from := cmp.Or(st.Source.Address, "files")
+	switch {
+	case st.Phase == importer.None:
+		return "No import is under way."
+	case st.Phase == importer.Failed:
+		return fmt.Sprintf("the import from %s has failed: %s\nBegin it again, or let clients write here with `troupe import stop`", from, st.Problem)
+	case st.Phase == importer.Connecting && st.Problem != "":
+		return "Trying again: " + st.Problem
+	case st.Phase == importer.Connecting:
+		return "Waiting for the snapshot of " + from + "."
+	case st.Phase == importer.Following:
+		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands since.", from, count(st.Behind), count(st.Keys), count(st.Applied))
+	}
+	return fmt.Sprintf("Copying from %s: %s of %s keys.", from, count(st.Keys), count(max(st.Source.Keys, st.Keys)))
+}
+
+func (m *importing) status() error {
+	st, err := m.ask("STATUS")
+	if err != nil {
+		return err
+	}
+	if st.Phase == importer.Failed {
+		return errors.New(importSentence(&st))
+	}
+	if m.say("%s", importSentence(&st)); st.Syncs > 1 || st.Resumes > 0 {
+		m.say("Broken links that went on where they were: %d. Copies of all keys: %d.", st.Resumes, st.Syncs)
+	}
+	return nil
+}
+
+func (m *importing) check() error {
+	if _, err := m.ask("CHECK"); err != nil {
+		return err
+	}
+	st, err := m.await(func(st *importer.Status) string {
+		switch {
+		case st.Check == nil || st.Check.Done:
+			return ""
+		case st.Check.Keys == 0:
+			return "Reading the source a second time."
+		}
+		return "Compared " + count(st.Check.Keys) + " keys."
+	})
+	switch c := st.Check; {
+	case err != nil:
+		return err
+	case c == nil:
+		return errors.New("another import has begun meanwhile")
+	case c.Problem != "":
+		return errors.New("nothing was compared: " + c.Problem)
+	case c.Differ > 0:
+		return fmt.Errorf("%s keys in %d slots differ; do not switch, but import again:\n  %s", count(c.Differ), c.Slots, strings.Join(c.Examples, "\n  "))
+	}
+	m.say("All %s keys are equal, with their values and expiries.", count(st.Check.Keys))
+	return nil
+}
+
+func (m *importing) switchOver() error {
+	const tries = 20
+	defer m.erase()
+	st, err := m.ask("SWITCH")
+	for try := 1; err != nil && err.Error() == importer.ErrBehind.Error() && try < tries && m.ctx.Err() == nil; try++ {
+		m.progress("Catching up with the source.")
+		st, err = m.ask("SWITCH")
+	}
+	if err == nil {
+		m.say("Switched, with a pause of writes of %.0f ms. The cluster has all that %s has taken: send its clients here now.", math.Ceil(st.PauseMillis), st.Source.Address)
+		m.say("%s", st.Note)
+	}
+	return err
+}
+
+func (m *importing) stop() error {
+	_, err := m.ask("STOP")
+	if err == nil {
+		m.say("The cluster follows no source, and takes writes.")
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package dump
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Spool keeps copies of all shards in a temporary file, as operations for a keyspace.Import. So only one shard at a time takes
+// memory.
+type Spool struct {
+	file *os.File
+
+	mu     sync.Mutex
+	size   int64
+	pieces [][]piece // by shard
+}
+
+type piece struct {
+	at     int64
+	length int
+}
+
+// TempFile returns a file that is gone when it is closed, or the process ends. It is in the folder dir or, if that takes none, in
+// the system's folder for temporary files.
+func TempFile(dir string) (*os.File, error) {
+	const pattern = "troupe-snapshot-*"
+	f, err := os.CreateTemp(dir, pattern)
+	if err != nil {
+		if f, _ = os.CreateTemp("", pattern); f == nil {
+			return nil, err
+		}
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// NewSpool returns an empty spool in a TempFile, for a cluster with so many shards.
+func NewSpool(dir string, shards int) (*Spool, error) {
+	f, err := TempFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Spool{file: f, pieces: make([][]piece, shards)}, nil
+}
+
+// Add adds operations of a shard. Any goroutine may call it.
+func (s *Spool) Add(index int, ops []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if index >= len(s.pieces) {
+		return fmt.Errorf("there is no shard %d", index)
+	}
+	if _, err := s.file.WriteAt(ops, s.size); err != nil {
+		return err
+	}
+	s.pieces[index] = append(s.pieces[index], piece{s.size, len(ops)})
+	s.size += int64(len(ops))
+	return nil
+}
+
+// Size returns how many bytes were added.
+func (s *Spool) Size() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size
+}
+
+// With calls f with the keys of a shard, after the last Add. They are valid during the call. Their time stands at 0, so that
+// none has expired.
+func (s *Spool) With(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
+	first, count := directory.Range(index, len(s.pieces))
+	ks := keyspace.New(first, count, rand.Uint64())
+	defer ks.Close()
+	m := keyspace.NewImport(ks, shard.Makers())
+	var ops []byte
+	for _, p := range s.pieces[index] {
+		ops = slices.Grow(ops[:0], p.length)[:p.length]
+		if _, err := s.file.ReadAt(ops, p.at); err != nil {
+			return err
+		}
+		if err := cmp.Or(m.Apply(ops), context.Cause(ctx)); err != nil {
+			return err
+		}
+	}
+	m.Finish()
+	return f(ks)
+}
+
+// Close removes the file.
+func (s *Spool) Close() { s.file.Close() }

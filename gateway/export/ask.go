@@ -1,0 +1,132 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/peer"
+)
+
+// topic is that of questions to sources. A question is a request and the name of a snapshot. An answer is a piece: one of the
+// bytes below, and content.
+const topic peer.Topic = 'X'
+
+type request byte
+
+const (
+	askSnapshot request = iota // begin to walk over your shards
+	askStream                  // the same, and keep your feed from the moment on
+	askCopy                    // 1 if the walks have passed all keys, else 0; then their next operations, see appendOps
+	askFeed                    // the entries since the last time
+	askMore                    // the next piece of the last answer
+	askEnd
+)
+
+const (
+	pieceLast = iota
+	pieceMore
+	pieceFailed // the content says why
+)
+
+// maxPiece is how many bytes a piece has at most.
+const maxPiece = 1 << 20
+
+var errQuestion = errors.New("malformed message about a snapshot")
+
+// hear answers a question of another node. It is called on an event loop.
+func (x *Exporter) hear(_ directory.Number, content []byte, answer func([]byte)) error {
+	if answer == nil || len(content) != 1+idLength {
+		return errQuestion
+	}
+	what, name := request(content[0]), string(content[1:])
+	if !x.spawn(func() { answer(x.answer(what, name)) }) {
+		answer(failure(errEnded))
+	}
+	return nil
+}
+
+func failure(err error) []byte { return append([]byte{pieceFailed}, err.Error()...) }
+
+// answer returns the next piece for a question.
+func (x *Exporter) answer(what request, name string) []byte {
+	if what == askSnapshot || what == askStream {
+		if err := beginSource(x, name, what == askStream); err != nil {
+			return failure(err)
+		}
+		return []byte{pieceLast}
+	}
+	x.mu.Lock()
+	s := x.sources[name]
+	x.mu.Unlock()
+	if s == nil {
+		return failure(errEnded)
+	}
+	return s.answer(what)
+}
+
+// sources are those of all nodes for one snapshot.
+type sources struct {
+	x     *Exporter
+	name  string
+	where *directory.Directory // when they began
+	nodes []directory.Number
+}
+
+// ask asks all sources at the same time, and returns their answers.
+func (s *sources) ask(ctx context.Context, what request) ([][]byte, error) {
+	answers, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
+	var all sync.WaitGroup
+	for i, node := range s.nodes {
+		all.Go(func() {
+			if answers[i], errs[i] = s.askOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
+				errs[i] = fmt.Errorf("source %d: %w", node, errs[i])
+			}
+		})
+	}
+	all.Wait()
+	return answers, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
+}
+
+func (s *sources) askOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
+	for ; ; what = askMore {
+		var piece []byte
+		if node == s.where.Self {
+			piece = s.x.answer(what, s.name)
+		} else if piece, err = peer.Await(ctx, s.x.srv.Streams, node, topic, append([]byte{byte(what)}, s.name...)); err != nil {
+			return nil, err
+		}
+		if len(piece) == 0 {
+			return nil, errQuestion
+		}
+		if piece[0] == pieceFailed {
+			return nil, errors.New(string(piece[1:]))
+		}
+		if answer = append(answer, piece[1:]...); piece[0] == pieceLast {
+			return answer, nil
+		}
+	}
+}
+
+var errFenced = errors.New("this node has lost touch with the cluster")
+
+// moved returns an error if a shard may have another owner by now. Its former owner need not know of that.
+func (s *sources) moved() error {
+	if s.x.srv.Fenced() {
+		return errFenced
+	}
+	if now := s.x.srv.Env.Where.Load(); now != s.where {
+		for i := range now.Assignments {
+			if now.Assignments[i].Epoch != s.where.Assignments[i].Epoch {
+				return fmt.Errorf("shard %d has another owner", i)
+			}
+		}
+	}
+	return nil
+}
+
+// end ends the sources. One that does not hear of it ends by itself.
+func (s *sources) end() { s.x.spawn(func() { _, _ = s.ask(s.x.ctx, askEnd) }) }

@@ -1,0 +1,108 @@
+package export
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/feed"
+)
+
+// Exporter serves the replicas of a node, and is the node's part in those of other nodes.
+type Exporter struct {
+	srv     *session.Server
+	log     *slog.Logger
+	version string // of Redis, for RDB files
+	feed    feed.Feed
+	ctx     context.Context // ends with the node
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu       sync.Mutex
+	sources  map[string]*source  // by the names of their snapshots
+	streams  map[string]*stream  // by replication ID
+	replicas map[uint64]*replica // by the IDs of their sessions
+	counts   session.SyncCounts
+}
+
+// New returns the Exporter of a server whose streams to other nodes are not open yet. Stop must follow.
+func New(srv *session.Server, log *slog.Logger, redisVersion string) *Exporter {
+	x := &Exporter{
+		srv: srv, log: log, version: redisVersion,
+		sources: map[string]*source{}, streams: map[string]*stream{}, replicas: map[uint64]*replica{},
+	}
+	x.ctx, x.cancel = context.WithCancel(context.Background())
+	srv.Streams.Listen(topic, x.hear)
+	srv.Replicas, srv.Feed = x, &x.feed
+	return x
+}
+
+// Stop ends all snapshots and streams. The shards must still run.
+func (x *Exporter) Stop() {
+	x.mu.Lock()
+	x.cancel()
+	x.mu.Unlock()
+	x.running.Wait()
+}
+
+// spawn runs f on a goroutine that Stop waits for, unless the node ends.
+func (x *Exporter) spawn(f func()) (ok bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if ok = x.ctx.Err() == nil; ok {
+		x.running.Go(f)
+	}
+	return ok
+}
+
+// attached returns the replicas that follow a stream, the oldest first.
+func (x *Exporter) attached() (all []*replica) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(x.replicas)) {
+		if r := x.replicas[id]; r.stream != nil {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// Status implements session.Replicas.
+func (x *Exporter) Status() (all []session.ReplicaStatus, counts session.SyncCounts) {
+	for _, r := range x.attached() {
+		all = append(all, r.status())
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return all, x.counts
+}
+
+// Acknowledged implements session.Replicas.
+func (x *Exporter) Acknowledged() (count func() int) {
+	var asked []func() bool
+	for _, r := range x.attached() {
+		if r.acks {
+			asked = append(asked, r.stream.askForAck())
+		}
+	}
+	return func() (n int) {
+		for _, has := range asked {
+			if has() {
+				n++
+			}
+		}
+		return n
+	}
+}
+
+// newID returns 40 random hexadecimal digits.
+func newID() string {
+	return fmt.Sprintf("%016x%016x%08x", rand.Uint64(), rand.Uint64(), rand.Uint32())
+}
+
+const idLength = 40

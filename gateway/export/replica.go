@@ -1,0 +1,289 @@
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+const (
+	// sendChunk is how many bytes are given to a connection at a time, and how many it may have unsent then. Together they stay
+	// below netloop.SoftOutput, so that the replica's acknowledgements are read.
+	sendChunk = 256 << 10
+	// fullSocket is the pause while it has more.
+	fullSocket = time.Millisecond
+	// keepAlive is how often a replica hears a newline while its snapshot is made.
+	keepAlive = time.Second
+	// snapshotTries is how often a snapshot is begun, as shards may move meanwhile, and snapshotAgain the pause in between.
+	snapshotTries = 8
+	snapshotAgain = 500 * time.Millisecond
+)
+
+// The states of a replica, as INFO names them.
+const (
+	stateWaiting = "wait_bgsave"
+	stateSending = "send_bulk"
+	stateOnline  = "online"
+)
+
+var errTimeout = errors.New("the replica was silent for longer than repl-timeout")
+
+// replica is a connection that has said SYNC or PSYNC.
+type replica struct {
+	x       *Exporter
+	session *session.Session
+	link    session.ReplicationLink
+	stream  *stream // nil: it wants the snapshot only
+	acks    bool    // it has said PSYNC, so it acknowledges, and may come back
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	state   atomic.Value // a string
+	heard   atomic.Int64 // when it has acknowledged last, or its state has changed, Unix milliseconds
+}
+
+// admit makes a session a replica's. It resumes the stream with this ID at an offset, if that is possible.
+func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64) (r *replica, resumes bool) {
+	r = &replica{x: x, session: s, link: session.LinkOf(s), acks: acks}
+	r.enter(stateWaiting)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if st := x.streams[id]; st != nil && !r.link.RDBOnly {
+		_, _, resumes = st.from(offset)
+	}
+	switch {
+	case resumes:
+		r.stream = x.streams[id]
+	case !r.link.RDBOnly:
+		r.stream = &stream{id: newID(), grown: make(chan struct{})}
+		r.stream.ctx, r.stream.cancel = context.WithCancelCause(x.ctx)
+	}
+	x.counts.Add(resumes, id != noStream)
+	if r.stream == nil {
+		r.ctx, r.cancel = context.WithCancelCause(x.ctx)
+	} else {
+		r.ctx, r.cancel = context.WithCancelCause(r.stream.ctx)
+		r.stream.attach(r)
+	}
+	x.replicas[s.ID] = r
+	r.link.Role, r.link.Closed = session.RoleReplica, func() { r.cancel(errAway) }
+	s.Link = &r.link
+	return r, resumes
+}
+
+func (r *replica) enter(state string) {
+	r.state.Store(state)
+	r.heard.Store(time.Now().UnixMilli())
+}
+
+// serve sends the replica a snapshot, unless it resumes at an offset, and then its stream. It closes the connection in the end.
+func (r *replica) serve(resumes bool, offset int64) {
+	var err error
+	if !resumes {
+		offset, err = 0, r.sendSnapshot()
+	}
+	if st := r.stream; st != nil {
+		mayResume := err == nil && r.acks
+		if err == nil {
+			r.x.log.Info("a replica follows the cluster", "replica", r.session.Conn.Remote, "resumed", resumes)
+			err = r.follow(offset)
+		}
+		if st.detach(r); !mayResume {
+			st.cancel(err)
+		}
+	}
+	if err != nil && !errors.Is(err, errAway) && r.x.ctx.Err() == nil {
+		r.x.log.Warn("the link to a replica ends; it will synchronize again", "replica", r.session.Conn.Remote, "why", err)
+	}
+	r.cancel(err)
+	r.session.Kill()
+	r.x.mu.Lock()
+	defer r.x.mu.Unlock()
+	delete(r.x.replicas, r.session.ID)
+}
+
+// sendSnapshot sends an RDB file. Its length comes first, so it is written to the disk before.
+func (r *replica) sendSnapshot() error {
+	var file *os.File
+	made := make(chan error)
+	go func() {
+		var err error
+		if file, err = dump.TempFile(r.x.srv.Config.Value("dir")); err == nil {
+			err = r.writeSnapshot(file)
+		}
+		made <- err
+	}()
+	err := r.await(made)
+	defer file.Close()
+	if err != nil {
+		_, _ = fmt.Fprintf(r, "-ERR no snapshot could be made: %v\r\n", err) // the connection ends in any case
+		return err
+	}
+	size, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	r.enter(stateSending)
+	all := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", size)), io.NewSectionReader(file, 0, size))
+	if _, err = io.Copy(r, all); err != nil {
+		return err
+	}
+	return r.drain(0)
+}
+
+// await keeps the connection alive until there is a result.
+func (r *replica) await(result <-chan error) error {
+	for {
+		select {
+		case err := <-result:
+			return err
+		case <-time.After(keepAlive):
+			if _, err := r.Write([]byte{'\n'}); err != nil {
+				r.cancel(err)
+			}
+		}
+	}
+}
+
+func (r *replica) writeSnapshot(file io.Writer) error {
+	srv := r.x.srv
+	w := dump.NewWriter(file, r.x.version, srv.Config.Value("rdbcompression") == "yes")
+	if r.link.NoKeys {
+		w.Libraries(srv.Env.Scripts.Functions().Codes())
+		return w.Close()
+	}
+	keys, from, err := r.snapshot()
+	if err != nil {
+		return err
+	}
+	defer keys.Close()
+	functions := srv.Env.Scripts.Functions()
+	if w.Libraries(functions.Codes()); r.stream == nil {
+		from.end()
+	} else {
+		r.x.spawn(func() { r.x.run(r.stream, from, functions.Version) })
+	}
+	for i := range srv.Env.Shards {
+		if err := keys.With(r.ctx, i, func(ks *keyspace.Keyspace) error { return w.Add(r.ctx, ks) }); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}
+
+func (r *replica) snapshot() (keys *dump.Spool, from *sources, err error) {
+	begin := askStream
+	if r.stream == nil {
+		begin = askSnapshot
+	}
+	for try := 1; ; try++ {
+		if keys, from, err = r.x.snapshot(r.ctx, begin, nil); err == nil || try == snapshotTries {
+			return keys, from, err
+		}
+		select {
+		case <-r.ctx.Done():
+			return nil, nil, context.Cause(r.ctx)
+		case <-time.After(snapshotAgain):
+		}
+	}
+}
+
+// run fills a stream until it ends. Meanwhile PSYNC finds it.
+func (x *Exporter) run(s *stream, from *sources, functions uint64) {
+	x.mu.Lock()
+	x.streams[s.id] = s
+	x.mu.Unlock()
+	s.cancel(s.pump(from, functions))
+	from.end()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.streams, s.id)
+}
+
+// follow sends the stream from an offset on.
+func (r *replica) follow(offset int64) error {
+	r.enter(stateOnline)
+	for {
+		b, grown, ok := r.stream.from(offset)
+		if !ok {
+			return cmp.Or(context.Cause(r.ctx), errAway)
+		}
+		if _, err := r.Write(b); err != nil {
+			return err
+		}
+		if offset += int64(len(b)); !r.acks {
+			r.stream.acknowledge(offset, false)
+		} else if r.silent() {
+			return errTimeout
+		}
+		select {
+		case <-grown: // with the next PING at the latest
+		case <-r.ctx.Done():
+			return context.Cause(r.ctx)
+		}
+	}
+}
+
+// silent tells whether nothing has come from the replica for repl-timeout. It sends newlines while it loads its snapshot.
+func (r *replica) silent() bool {
+	last := max(r.session.Info().Seen, r.heard.Load())
+	return time.Since(time.UnixMilli(last)) > r.x.srv.Limits.Load().Timeout
+}
+
+// Write implements io.Writer. It waits while the connection has much unsent.
+func (r *replica) Write(b []byte) (n int, err error) {
+	c := r.session.Conn
+	for chunk := range slices.Chunk(b, sendChunk) {
+		if err := r.drain(sendChunk); err != nil {
+			return n, err
+		}
+		own, taken := bytes.Clone(chunk), make(chan struct{})
+		c.Post(func() {
+			c.BorrowBuffer()
+			c.W.Raw(own)
+			r.session.Replies.Keep()
+			c.Flush()
+			close(taken)
+		})
+		select {
+		case <-taken:
+			n += len(chunk)
+		case <-r.ctx.Done():
+			return n, context.Cause(r.ctx)
+		}
+	}
+	return n, nil
+}
+
+// drain waits until the connection has at most so many bytes unsent.
+func (r *replica) drain(most int64) error {
+	for began := time.Now(); r.session.Conn.Unsent() > most && r.ctx.Err() == nil; time.Sleep(fullSocket) {
+		if time.Since(began) > r.x.srv.Limits.Load().Timeout && r.silent() {
+			return errTimeout
+		}
+	}
+	return context.Cause(r.ctx)
+}
+
+func (r *replica) status() session.ReplicaStatus {
+	host, _, _ := net.SplitHostPort(r.session.Conn.Remote)
+	s := r.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return session.ReplicaStatus{
+		Host: cmp.Or(r.link.Host, host), Port: r.link.Port, State: r.state.Load().(string), ID: s.id,
+		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(r.heard.Load())),
+	}
+}

@@ -1,0 +1,197 @@
+package export
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/propagate"
+)
+
+const (
+	// maxSources is in how many snapshots and streams a node takes part at once.
+	maxSources = 32
+	// sourceIdle is after what time a source ends that nobody asks any more.
+	sourceIdle = 15 * time.Second
+	// walkChunk is about how many bytes of a shard are copied at a time, which takes about 100 µs.
+	walkChunk = 64 << 10
+)
+
+var (
+	errEnded   = errors.New("it has ended its part")
+	errSources = fmt.Errorf("a cluster serves at most %d replicas and snapshots at once", maxSources)
+)
+
+// source is a node's part in a snapshot, and in the stream that follows it.
+type source struct {
+	x      *Exporter
+	reader func() *feed.Reader // the first call begins to read; nil: no stream follows
+	cancel context.CancelFunc
+	idle   *time.Timer
+
+	mu     sync.Mutex // is held while a question is answered
+	walks  []*walk
+	unsent []byte // of the last answer
+	ended  bool
+}
+
+// walk copies one shard. Its fields belong to the owner of the shard's mailbox.
+type walk struct {
+	shard *shard.Handle
+	going *engine.Walk // nil after the moment
+	rest  []byte       // the last operations, as of the moment
+}
+
+func beginSource(x *Exporter, name string, streams bool) error {
+	ctx, cancel := context.WithCancel(x.ctx)
+	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdle, cancel)}
+	if streams {
+		s.reader = sync.OnceValue(x.feed.Read)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x.mu.Lock()
+	x.sources[name] = s
+	crowded := len(x.sources) > maxSources
+	x.mu.Unlock()
+	if !x.spawn(func() { <-ctx.Done(); s.end(name) }) {
+		return errEnded
+	}
+	if crowded {
+		cancel()
+		return errSources
+	}
+	for _, h := range x.srv.Env.Shards {
+		h.Call(func(e *engine.Engine) {
+			if !e.Closed() {
+				w := &walk{shard: h, going: engine.NewWalk(e)}
+				w.going.Moment, w.going.Reached = name, func() bool { return s.reached(w, e) }
+				s.walks = append(s.walks, w)
+			}
+		})
+	}
+	return nil
+}
+
+// reached ends a walk and begins the shard's feed. It runs on the shard, while one saga has locked all keys of the cluster.
+func (s *source) reached(w *walk, e *engine.Engine) (exact bool) {
+	exact = !w.going.Gone() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
+	w.going.End()
+	if w.going = nil; exact && s.reader != nil {
+		s.reader()
+		engine.BeginFeed(e, &s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
+			return propagate.Handlers(s.x.srv.Table, plain)
+		})
+	}
+	return exact
+}
+
+// answer returns the next piece for a question.
+func (s *source) answer(what request) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle.Reset(sourceIdle)
+	var err error
+	switch {
+	case s.ended:
+		err = errEnded
+	case what == askCopy:
+		s.unsent, err = s.copy()
+	case what == askFeed && s.reader != nil:
+		s.unsent, err = s.reader().Take()
+	case what == askEnd:
+		s.unsent = nil
+		s.cancel()
+	case what != askMore:
+		err = errQuestion
+	}
+	if err != nil {
+		return failure(err)
+	}
+	n := min(len(s.unsent), maxPiece)
+	piece := append([]byte{pieceMore}, s.unsent[:n]...)
+	if s.unsent = s.unsent[n:]; len(s.unsent) == 0 {
+		piece[0], s.unsent = pieceLast, nil
+	}
+	return piece
+}
+
+// copy answers askCopy.
+func (s *source) copy() (answer []byte, err error) {
+	answer = []byte{1}
+	for _, w := range s.walks {
+		var ops []byte
+		w.shard.Call(func(*engine.Engine) {
+			switch {
+			case w.going == nil:
+				ops, w.rest = w.rest, nil
+			case w.going.Gone():
+				err = shard.ErrGone
+			default:
+				if ops, _ = w.going.Next(walkChunk, false); w.going.Left() > 0 {
+					answer[0] = 0
+				}
+			}
+		})
+		answer = appendOps(answer, w.shard.Index, ops)
+	}
+	return answer, err
+}
+
+// opsHead is what stands before operations: their shard (2 bytes) and their length (8), little endian.
+const opsHead = 10
+
+func appendOps(dst []byte, index int, ops []byte) []byte {
+	if len(ops) == 0 {
+		return dst
+	}
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(index))
+	return append(binary.LittleEndian.AppendUint64(dst, uint64(len(ops))), ops...)
+}
+
+// eachOps reads what appendOps has written.
+func eachOps(b []byte, f func(index int, ops []byte) error) error {
+	for len(b) > 0 {
+		if len(b) < opsHead || binary.LittleEndian.Uint64(b[2:]) > uint64(len(b)-opsHead) {
+			return errQuestion
+		}
+		end := opsHead + binary.LittleEndian.Uint64(b[2:])
+		if err := f(int(binary.LittleEndian.Uint16(b)), b[opsHead:end]); err != nil {
+			return err
+		}
+		b = b[end:]
+	}
+	return nil
+}
+
+// end ends the walks, and the shards' feeds unless another source reads them.
+func (s *source) end(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = true
+	s.idle.Stop()
+	for _, w := range s.walks {
+		w.shard.Call(func(*engine.Engine) {
+			if w.going != nil {
+				w.going.End()
+			}
+		})
+	}
+	if s.reader != nil {
+		s.reader().Close()
+		s.x.srv.EachShard(func(e *engine.Engine) {
+			if !s.x.feed.Wanted() {
+				engine.EndFeed(e)
+			}
+		})
+	}
+	s.x.mu.Lock()
+	defer s.x.mu.Unlock()
+	delete(s.x.sources, name)
+}

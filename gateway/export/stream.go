@@ -1,0 +1,167 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+const (
+	// busyRound and idleRound are the shortest and the longest pause between two rounds of feeds.
+	busyRound = 2 * time.Millisecond
+	idleRound = 16 * time.Millisecond
+	// maxBacklog bounds a stream's memory in bytes, where client-output-buffer-limit has no hard limit for replicas.
+	maxBacklog = 4 << 30
+	// maxLinger is how long a stream goes on at most for a replica that may come back. Writes cost more meanwhile.
+	maxLinger = time.Minute
+)
+
+var (
+	errBacklog = errors.New("the replica is further behind than client-output-buffer-limit allows")
+	errAway    = errors.New("the replica has gone")
+)
+
+// stream is the replication stream of one replica. It keeps all that the replica has not acknowledged, so a broken connection can
+// go on. Offsets count bytes from the snapshot on.
+type stream struct {
+	id     string
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	rounds atomic.Uint64 // that have begun
+
+	mu      sync.Mutex
+	backlog []byte
+	acked   int64         // the offset at which backlog begins
+	grown   chan struct{} // is closed when backlog grows
+	asked   uint64        // an acknowledgement is wanted for all up to this round
+	ackFor  []roundEnd    // requests for one that are in the stream
+	has     uint64        // the replica has acknowledged all up to this round
+	reader  *replica      // the last one that was attached; nil: it has gone
+	left    time.Time     // when it did
+}
+
+type roundEnd struct {
+	round  uint64
+	offset int64
+}
+
+// pump fills the stream until it ends. functions is the version of the libraries that the snapshot has.
+func (s *stream) pump(from *sources, functions uint64) error {
+	srv := from.x.srv
+	merger := feed.NewMerger(len(from.nodes), len(srv.Env.Shards))
+	for pause, pinged := busyRound, time.Now(); ; time.Sleep(pause) {
+		s.rounds.Add(1)
+		feeds, err := from.ask(s.ctx, askFeed)
+		if err != nil {
+			return err
+		}
+		more, err := merger.Round(feeds)
+		if err != nil {
+			return err
+		}
+		if pause = min(2*pause, idleRound); slices.ContainsFunc(feeds, func(f []byte) bool { return len(f) > 0 }) {
+			pause = busyRound
+		}
+		if now := srv.Env.Scripts.Functions(); now.Version != functions {
+			functions = now.Version
+			more = feed.AppendCommand(more, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(now.Codes()), []byte("FLUSH"))
+		}
+		l := srv.Limits.Load()
+		if time.Since(pinged) >= l.Ping {
+			more, pinged = feed.AppendCommand(more, "PING"), time.Now()
+		}
+		if err := s.add(more, merger.Settled(), l); err != nil {
+			return err
+		}
+	}
+}
+
+// add appends to the stream, which has all commits up to a round then.
+func (s *stream) add(more []byte, round uint64, l *session.Limits) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := s.has
+	if n := len(s.ackFor); n > 0 {
+		last = s.ackFor[n-1].round
+	}
+	if min(s.asked, round) > last {
+		s.ackFor = append(s.ackFor, roundEnd{round, s.acked + int64(len(s.backlog)+len(more))})
+		more = feed.AppendCommand(more, "REPLCONF", []byte("GETACK"), []byte("*"))
+	}
+	switch {
+	case int64(len(s.backlog)+len(more)) > cmp.Or(l.Output[session.ClassReplica].Hard, maxBacklog):
+		return errBacklog
+	case s.reader == nil && time.Since(s.left) > min(cmp.Or(l.Linger, maxLinger), maxLinger):
+		return errAway
+	case len(more) > 0:
+		s.backlog = append(s.backlog, more...)
+		close(s.grown)
+		s.grown = make(chan struct{})
+	}
+	return nil
+}
+
+// from returns the stream from an offset on, and a channel that is closed when there is more. ok is false if it does not have
+// that offset.
+func (s *stream) from(offset int64) (b []byte, grown <-chan struct{}, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if offset < s.acked || offset > s.acked+int64(len(s.backlog)) || s.ctx.Err() != nil {
+		return nil, nil, false
+	}
+	return s.backlog[offset-s.acked:], s.grown, true
+}
+
+// acknowledge forgets the stream up to an offset. With confirmed the replica itself has said that it has it.
+func (s *stream) acknowledge(offset int64, confirmed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if offset < s.acked || offset > s.acked+int64(len(s.backlog)) {
+		return
+	}
+	if s.backlog, s.acked = s.backlog[offset-s.acked:], offset; len(s.backlog) == 0 {
+		s.backlog = nil
+	}
+	for ; confirmed && len(s.ackFor) > 0 && s.ackFor[0].offset <= offset; s.ackFor = s.ackFor[1:] {
+		s.has = s.ackFor[0].round
+	}
+}
+
+// askForAck asks the replica to acknowledge all that the nodes' feeds have now. The result tells whether it has.
+func (s *stream) askForAck() (has func() bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	round := s.rounds.Load() + 1
+	s.asked = round
+	return func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.has >= round
+	}
+}
+
+// attach makes r the stream's reader, in place of a connection that may not have noticed its end.
+func (s *stream) attach(r *replica) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reader != nil {
+		s.reader.cancel(errAway)
+	}
+	s.reader = r
+}
+
+func (s *stream) detach(r *replica) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reader == r {
+		s.reader, s.left = nil, time.Now()
+	}
+}

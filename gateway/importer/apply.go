@@ -1,0 +1,123 @@
+package importer
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// applier has a session of this node carry out commands of a master. It keeps the selected database while links come and go.
+type applier struct {
+	job     *job
+	conn    net.Conn
+	replies *bufio.Reader
+	forget  func() bool
+}
+
+// newApplier opens a session, which CLIENT LIST shows with this address. Commands that were sent run to their end when the job
+// stops, so that none comes after a client's write.
+func newApplier(j *job, addr string) (*applier, error) {
+	c, err := j.Connect(session.OpenMaster(j.Server, addr))
+	if err != nil {
+		return nil, err
+	}
+	return &applier{j, c, bufio.NewReader(c), context.AfterFunc(j.Importer.ctx, func() { c.Close() })}, nil
+}
+
+func (a *applier) close() {
+	a.forget()
+	a.conn.Close()
+}
+
+// do carries out one command.
+func (a *applier) do(name string, args ...[]byte) error {
+	return a.run(feed.AppendCommand(nil, name, args...), 1)
+}
+
+// apply carries out a part of a batch.
+func (a *applier) apply(b *batch, from, to boundary) error {
+	n := to.commands - from.commands
+	if n == 0 {
+		return nil
+	}
+	err := a.run(b.text[from.text:to.text], n)
+	if err == nil {
+		a.job.note(func(s *Status) { s.Applied += int64(n) })
+	}
+	return err
+}
+
+// run carries out n commands, and returns the first error.
+func (a *applier) run(commands []byte, n int) (first error) {
+	var writing sync.WaitGroup // a session does not read while its replies are not read
+	writing.Go(func() { _, _ = a.conn.Write(commands) })
+	defer writing.Wait()
+	for i := range n {
+		switch err := readReply(a.replies, nil); {
+		case err == nil:
+		case !refused(err):
+			a.conn.Close()
+			return cmp.Or(first, fmt.Errorf("the session for the source's commands has ended: %w", err))
+		case first == nil:
+			first = judge(fmt.Errorf("%s has failed here: %w", describe(commands, i), err))
+		}
+	}
+	return first
+}
+
+// describe returns the first words of command i.
+func describe(commands []byte, i int) string {
+	var p resp.Parser
+	limits := resp.DefaultLimits()
+	for ; ; i-- {
+		args, n, _ := p.Next(commands, &limits)
+		if i == 0 {
+			return fmt.Sprintf("%.80q", bytes.Join(args[:min(len(args), 2)], []byte{' '}))
+		}
+		commands = commands[n:]
+	}
+}
+
+// passing are the codes of errors that tell of the cluster's present state, not of the command.
+var passing = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
+
+// judge makes an error fatal that wraps an error reply of this cluster, unless that may pass.
+func judge(err error) error {
+	var why reply.Error
+	if !errors.As(err, &why) {
+		return err
+	}
+	text := strings.TrimPrefix(string(why), "EXECABORT Transaction discarded because of: ")
+	if code, _, _ := strings.Cut(text, " "); slices.Contains(passing, code) {
+		return err
+	}
+	return fatal{err}
+}
+
+// control are the commands of a stream that write nothing by their own flags.
+var control = []string{"select", "multi", "exec", "function", "script", "xgroup"}
+
+// admits returns an error for a command that no master propagates. The session has all rights, and a source or a file is not
+// to change the cluster's settings or users.
+func (a *applier) admits(name []byte) (bool, error) {
+	switch info := a.job.Server.Table.Lookup(name); {
+	case info == nil:
+		return false, fatal{fmt.Errorf("the source has used %.40q, a command that Troupe does not have", name)}
+	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(control, info.Name):
+		return false, fatal{fmt.Errorf("the source has sent %.40q, which writes nothing", name)}
+	}
+	return true, nil
+}

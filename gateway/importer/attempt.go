@@ -1,0 +1,137 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// watchEvery is how often the masters are asked how far they are.
+const watchEvery = 250 * time.Millisecond
+
+// attempt is one copy of all keys, and the streams that follow it. If one master of several must send all of its keys again,
+// all do.
+type attempt struct {
+	job    *job
+	origin *origin
+	*survey
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	links   []*link
+	emptied sync.Once
+
+	mu     sync.Mutex // is held while a state is published
+	loaded bool       // all links have been up
+}
+
+// runAttempt returns why the attempt has ended.
+func runAttempt(j *job, o *origin) error {
+	v, err := o.look(j.ctx, j.report().Source.Masters)
+	if err != nil {
+		return err
+	}
+	j.note(func(s *Status) { s.Source = v.Source })
+	a := &attempt{job: j, origin: o, survey: v}
+	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
+	for _, addr := range v.Masters {
+		l := &link{attempt: a, addr: addr}
+		l.limit.Store(noLimit)
+		a.links = append(a.links, l)
+	}
+	j.attempt.Store(a)
+	defer j.attempt.Store(nil)
+	var all sync.WaitGroup
+	for _, l := range a.links {
+		all.Go(func() { a.cancel(l.run()) })
+		all.Go(func() { a.cancel(a.watch(l)) })
+	}
+	all.Wait()
+	return context.Cause(a.ctx)
+}
+
+// empty empties the cluster when the first snapshot comes. So its keys stay while the source cannot be had.
+func (a *attempt) empty(to *applier) error {
+	a.emptied.Do(func() {
+		if err := a.job.empty(a.ctx, to); err != nil {
+			a.cancel(err)
+		}
+	})
+	return context.Cause(a.ctx)
+}
+
+// turn notes that a link is up or, with an error, down.
+func (a *attempt) turn(l *link, down error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	l.up = down == nil
+	switch {
+	case !slices.ContainsFunc(a.links, func(l *link) bool { return !l.up }):
+		if err := a.job.publish(a.ctx, session.MasterUp); err != nil {
+			return err
+		}
+		a.loaded = true
+		a.job.note(func(s *Status) { s.Phase, s.Problem = Following, "" })
+	case down != nil && a.loaded:
+		a.job.interrupted(down)
+		return a.job.publish(a.ctx, session.MasterDown)
+	}
+	return nil
+}
+
+// watch finds out how far a link is behind, until the attempt ends or the layout of the source changes.
+func (a *attempt) watch(l *link) error {
+	var s *server
+	for sleep(a.ctx, watchEvery) == nil {
+		if s == nil {
+			if s, _ = a.origin.dial(a.ctx, l.addr); s == nil {
+				continue // the link tells of that
+			}
+		}
+		at, _, err := s.position()
+		if err == nil && !a.troupe {
+			l.behind.Store(max(at.offset-l.offset.Load(), 0))
+			a.job.note(a.sumBehind)
+			err = s.hasLayout(a.layout)
+		}
+		if errors.Is(err, errResharding) {
+			return err
+		}
+		if err != nil && !refused(err) {
+			s.close()
+			s = nil
+		}
+	}
+	return nil
+}
+
+func (a *attempt) sumBehind(s *Status) {
+	s.Behind = 0
+	for _, l := range a.links {
+		s.Behind += l.behind.Load()
+	}
+}
+
+var (
+	errBusy   = errors.New("a check or a switch is under way")
+	errTroupe = errors.New("the source is a Troupe, whose offsets do not tell how far a replica is: " +
+		"stop its writers, let WAIT there count this replica, and then `troupe import stop`")
+)
+
+// reserve returns the attempt, for a check or a switch. The caller unlocks j.busy.
+func (j *job) reserve() (*attempt, error) {
+	switch a, phase := j.attempt.Load(), j.report().Phase; {
+	case a == nil || phase != Following:
+		return nil, fmt.Errorf("the cluster does not follow the source just now (%s): see `troupe import status`", phase)
+	case a.troupe:
+		return nil, errTroupe
+	case !j.busy.TryLock():
+		return nil, errBusy
+	default:
+		return a, nil
+	}
+}

@@ -1,0 +1,108 @@
+package importer
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+const (
+	// readBytes is how much of a stream is read at a time.
+	readBytes = 64 << 10
+	// keptBytes is how much memory for commands is kept.
+	keptBytes = 4 << 20
+	// maxBatch is how many bytes a transaction may have.
+	maxBatch = resp.DefaultMaxQuery
+)
+
+// batch is commands to be carried out.
+type batch struct {
+	text []byte
+	ends []boundary // after each command outside of transactions, and after each EXEC
+}
+
+// boundary is a place in a batch.
+type boundary struct {
+	text     int   // bytes of its text
+	commands int   // how many these are
+	offset   int64 // bytes of the stream, with commands that were left out
+}
+
+// batches cuts a replication stream, or an AOF, into batches. None ends within a transaction, so a stream that breaks leaves
+// none open.
+type batches struct {
+	in io.Reader
+	// wants tells by its name whether a command goes into the batch.
+	wants  func(name []byte) (bool, error)
+	parser resp.Parser
+	buffer []byte
+	parsed int // how much of it
+	batch  batch
+}
+
+// next waits for the next batch, which is valid until the next call. With an error the batch has what was whole before that.
+// If the input ends within a command or a transaction, the error is io.ErrUnexpectedEOF.
+func (r *batches) next() (*batch, error) {
+	b, at, open, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
+	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > keptBytes {
+		b.text = nil
+	}
+	for {
+		rest := r.buffer[r.parsed:]
+		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // that is an annotation in an AOF
+			return b, fatal{fmt.Errorf("%.40q stands where a command belongs", rest)}
+		}
+		args, n, malformed := r.parser.Next(rest, &limits)
+		if malformed != nil {
+			return b, fatal{malformed}
+		}
+		if r.parsed, at.offset = r.parsed+n, at.offset+int64(n); len(args) == 0 {
+			if !open && len(b.ends) > 0 {
+				return b, nil
+			}
+			if err := r.read(open); err != nil {
+				return b, err
+			}
+			continue
+		}
+		if rest[0] == '#' {
+			continue
+		}
+		wanted, err := r.wants(args[0])
+		if err != nil {
+			return b, err
+		}
+		if wanted {
+			b.text = append(b.text, rest[:n]...)
+			at.text, at.commands = len(b.text), at.commands+1
+		}
+		if open = engine.IsWord(args[0], "MULTI") || open && !engine.IsWord(args[0], "EXEC"); !open {
+			if b.ends = append(b.ends, at); len(b.text) >= readBytes {
+				return b, nil
+			}
+		}
+	}
+}
+
+// read reads more input. open tells that a transaction has begun.
+func (r *batches) read(open bool) error {
+	if len(r.batch.text) > maxBatch {
+		return fatal{fmt.Errorf("a transaction has more than %d bytes", maxBatch)}
+	}
+	if rest := r.buffer[r.parsed:]; r.parsed > keptBytes {
+		r.buffer = bytes.Clone(rest)
+	} else if r.parsed > 0 {
+		r.buffer = r.buffer[:copy(r.buffer, rest)]
+	}
+	has := len(r.buffer)
+	r.buffer, r.parsed = slices.Grow(r.buffer, readBytes), 0
+	n, err := io.ReadAtLeast(r.in, r.buffer[has:has+readBytes], 1)
+	if r.buffer = r.buffer[:has+n]; err == io.EOF && (open || has > 0) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

@@ -1,0 +1,152 @@
+package importer
+
+import (
+	"encoding/json"
+	"math"
+	"net"
+	"net/url"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/words"
+)
+
+// Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
+var Commands = []session.Command{
+	{Row: &replicaofRow, Run: replicaof, Here: nothingHere},
+	{Row: &slaveofRow, Run: replicaof, Here: nothingHere},
+	{Row: &ImportRow, Run: troupeImport},
+}
+
+// nothingHere is another node's part of REPLICAOF: the catalog tells it all.
+func nothingHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
+
+var replicaofRow = command.Row{
+	Name:       "replicaof",
+	Number:     597,
+	Group:      command.GroupServer,
+	Since:      "5.0.0",
+	Summary:    "Makes the whole cluster a replica of a Redis or a Redis Cluster, or a master again",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Admin | command.NoScript | command.Stale | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{{Name: "args", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "host-port", Type: command.ArgBlock, Args: []command.Arg{
+			{Name: "host", Type: command.ArgString},
+			{Name: "port", Type: command.ArgInteger},
+		}},
+		{Name: "no-one", Type: command.ArgBlock, Args: []command.Arg{
+			{Name: "no", Type: command.ArgPureToken, Token: "NO"},
+			{Name: "one", Type: command.ArgPureToken, Token: "ONE"},
+		}},
+	}}},
+}
+
+var slaveofRow = func() command.Row {
+	r := replicaofRow
+	r.Name, r.Number, r.Since, r.Deprecated, r.ReplacedBy = "slaveof", 598, "1.0.0", "5.0.0", "`REPLICAOF`"
+	return r
+}()
+
+// ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as a URL may have a password.
+var ImportRow = command.Row{
+	Name:       "import",
+	Number:     599,
+	Group:      command.GroupServer,
+	Since:      "0.1.0",
+	Summary:    "Begins, shows, checks and ends an import: what `troupe import` says to a node",
+	Complexity: "O(1)",
+	Arity:      -3,
+	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipSlowlog,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "action", Type: command.ArgString},
+		{Name: "argument", Type: command.ArgString, Optional: true},
+	},
+}
+
+const (
+	errPort        reply.Error = "ERR Invalid master port"
+	errClusterPort reply.Error = "ERR REPLICAOF not allowed in cluster mode."
+)
+
+func of(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
+
+func replicaof(s *session.Session, r *session.LocalCall) {
+	im := of(s)
+	port, ok := num.ParseInt(r.Args[2])
+	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
+	switch m := im.master(); {
+	case s.Port.Cluster:
+		r.Out.Error(errClusterPort)
+	case engine.IsWord(r.Args[1], "NO") && engine.IsWord(r.Args[2], "ONE"):
+		later(s, r, func() error { return im.replace("") }, (*reply.Writer).OK)
+	case !ok || port < 0 || port > math.MaxUint16:
+		r.Out.Error(errPort)
+	case m != nil && m.State == session.MasterUp && m.Host == u.Hostname() && m.Port == int(port):
+		r.Out.Simple("OK Already connected to specified master")
+	default:
+		later(s, r, func() error { return im.follow(u) }, (*reply.Writer).OK)
+	}
+}
+
+// later does work on a goroutine of its own, and then replies with its error, or by write.
+func later(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
+	if r.Tx != nil { // only a node that is in no cluster does not postpone it
+		r.Out.Error("ERR Command not allowed inside a transaction")
+		return
+	}
+	r.Later(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
+		if err, failed := result.(error); failed {
+			r.Out.Error(reply.Error("ERR " + strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")))
+		} else {
+			write(r.Out)
+		}
+	})
+}
+
+// troupeImport replies with a Status as JSON.
+func troupeImport(s *session.Session, r *session.LocalCall) {
+	im, action, args := of(s), strings.ToLower(string(r.Args[2])), words.Clone(r.Args[3:])
+	var text []byte
+	later(s, r, func() error {
+		st, err := im.act(action, args)
+		if err == nil {
+			text, err = json.Marshal(st)
+		}
+		return err
+	}, func(w *reply.Writer) { w.Bulk(text) })
+}
+
+func (im *Importer) act(action string, args [][]byte) (Status, error) {
+	switch {
+	case len(args) == 1 && action == "data":
+		return im.receive(args[0])
+	case len(args) == 1 && (action == "look" || action == "start"):
+		u, err := ParseURL(string(args[0]))
+		if err != nil {
+			return Status{}, err
+		}
+		v, err := newOrigin(im.Server, u).look(im.ctx, nil)
+		if err != nil {
+			return Status{}, err
+		}
+		if action == "look" {
+			return Status{Phase: None, Source: v.Source}, nil
+		}
+		return Status{Phase: Connecting, Source: v.Source}, im.follow(u)
+	case len(args) > 0:
+	case action == "files":
+		return Status{Phase: Connecting}, im.follow(nil)
+	case action == askStop:
+		return Status{Phase: None}, im.replace("")
+	case action == askStatus, action == askCheck, action == askSwitch:
+		return im.ask(action)
+	}
+	return Status{}, reply.ErrSyntax
+}

@@ -1,0 +1,187 @@
+package importer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/export"
+	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
+)
+
+const (
+	// catalogWait is how long the catalog and the nodes have to take a setting: longer than an election takes.
+	catalogWait = 15 * time.Second
+	// lookAgain is the pause between two looks at something that is about to happen.
+	lookAgain = time.Millisecond
+)
+
+// Node is what an Importer needs of its node.
+type Node struct {
+	Server   *session.Server
+	Exporter *export.Exporter
+	Log      *slog.Logger
+	// Connect returns a connection within the process, whose other end open opens.
+	Connect func(open netloop.Opener) (net.Conn, error)
+}
+
+// Importer runs the job that the cluster's settings give its node, if any, and steers those of other nodes.
+type Importer struct {
+	Node
+	ctx     context.Context // ends with the node
+	cancel  context.CancelFunc
+	changed chan struct{}
+	running sync.WaitGroup
+	job     atomic.Pointer[job] // the last one
+	follows bool                // as of the last Changed
+}
+
+// New returns the Importer of a node whose streams to other nodes are not open yet. Stop must follow.
+func New(n Node) *Importer {
+	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
+	im.ctx, im.cancel = context.WithCancel(context.Background())
+	n.Server.Streams.Listen(topic, im.hear)
+	n.Server.Importer = im
+	return im
+}
+
+// Start makes the Importer obey the settings, once the node serves.
+func (im *Importer) Start() {
+	im.running.Go(func() {
+		for im.ctx.Err() == nil {
+			im.obey()
+			select {
+			case <-im.changed:
+			case <-im.ctx.Done():
+			}
+		}
+	})
+}
+
+// Stop ends the job. The cluster's settings stay, so the node's next process begins it again.
+func (im *Importer) Stop() {
+	im.cancel()
+	im.running.Wait()
+}
+
+// Changed tells that settings have changed. It does not block, and calls must not overlap.
+func (im *Importer) Changed() {
+	m := im.master()
+	if m != nil && (!im.follows || m.State == session.MasterLoading) {
+		session.Demote(im.Server)
+	}
+	im.follows = m != nil
+	select {
+	case im.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Offset implements session.Importer.
+func (im *Importer) Offset() (sum int64) {
+	if j := im.job.Load(); j != nil {
+		if a := j.attempt.Load(); a != nil {
+			for _, l := range a.links {
+				sum += l.offset.Load()
+			}
+		}
+	}
+	return sum
+}
+
+func (im *Importer) master() *session.Master { return im.Server.Limits.Load().Master }
+
+func (im *Importer) obey() {
+	m, j := im.master(), im.job.Load()
+	if j != nil {
+		if m != nil && m.ID == j.master.ID {
+			return
+		}
+		j.stop()
+	}
+	if m != nil && m.Node == im.Server.Env.Where.Load().Self {
+		j = newJob(im, m)
+		im.job.Store(j)
+		im.running.Go(j.run)
+	}
+}
+
+// set changes a setting of the cluster, and returns when all nodes that are up obey it.
+func (im *Importer) set(ctx context.Context, name, value string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, catalogWait, errors.New("not all nodes answer: see `troupe cluster status`"))
+	defer cancel()
+	catalog, ok := im.Server.Cluster.(session.Settings)
+	if !ok {
+		return im.Server.Config.Adopt([]string{name, value})
+	}
+	if err := catalog.SetSettings(ctx, name, value); err != nil {
+		return err
+	}
+	lags := func(n directory.Number) bool {
+		_, err := im.askNode(ctx, n, question{What: askObeys, Name: name, Value: value})
+		return err != nil
+	}
+	return until(ctx, func() bool {
+		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Others(), lags)
+	})
+}
+
+// follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
+func (im *Importer) follow(u *url.URL) error {
+	d := im.Server.Env.Where.Load()
+	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofRow.Number) }) {
+		return saga.ErrOlder
+	}
+	m := session.Master{ID: nonce(), Node: d.Self, Host: "files"}
+	if u != nil {
+		m.URL, m.Host = u.String(), u.Hostname()
+		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has checked it
+	}
+	text, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return im.replace(string(text))
+}
+
+// replace ends the present job, and then sets what the cluster follows; "": nothing.
+func (im *Importer) replace(master string) error {
+	if im.master() == nil && master == "" {
+		return nil
+	}
+	_, _ = im.ask(askStop) // a node that does not answer stops when it learns of the setting, or its lease ends
+	return im.set(im.ctx, settings.Master, master)
+}
+
+// until waits until ready is true.
+func until(ctx context.Context, ready func() bool) error {
+	for !ready() {
+		if err := sleep(ctx, lookAgain); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
+func nonce() string { return strconv.FormatUint(rand.Uint64(), 36) }

@@ -1,0 +1,155 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
+)
+
+// firstRetry and lastRetry are the shortest and the longest pause before a source is tried again.
+const (
+	firstRetry = 50 * time.Millisecond
+	lastRetry  = 2 * time.Second
+)
+
+var errStopped = errors.New("the import was stopped")
+
+// fatal is an error that would come again, so the job does not try.
+type fatal struct{ error }
+
+// job is one import.
+type job struct {
+	*Importer
+	master  *session.Master
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	ended   chan struct{}
+	upload  *upload                 // nil: the source is a server
+	attempt atomic.Pointer[attempt] // nil: there is none just now
+	busy    sync.Mutex              // is held by a check or a switch
+
+	mu     sync.Mutex
+	status Status
+}
+
+func newJob(im *Importer, m *session.Master) *job {
+	j := &job{Importer: im, master: m, ended: make(chan struct{}), status: Status{Phase: Connecting}}
+	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
+	if m.URL == "" {
+		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
+	} else {
+		j.status.Source.Address = net.JoinHostPort(m.Host, strconv.Itoa(m.Port))
+	}
+	return j
+}
+
+// stop returns when the job changes nothing any more.
+func (j *job) stop() {
+	j.cancel(errStopped)
+	<-j.ended
+}
+
+func (j *job) note(change func(*Status)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change(&j.status)
+}
+
+func (j *job) report() Status {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.status
+}
+
+func (j *job) run() {
+	defer close(j.ended)
+	run := j.followSource
+	if j.upload != nil {
+		run = j.readFiles
+	}
+	err := run()
+	if err == nil {
+		j.note(func(s *Status) { s.Phase = Done })
+		return
+	}
+	if j.ctx.Err() == nil {
+		j.Log.Error("the import has failed", "source", j.master.Host, "why", err)
+	}
+	j.note(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
+}
+
+// followSource makes one attempt after the other.
+func (j *job) followSource() error {
+	u, err := ParseURL(j.master.URL)
+	if err != nil {
+		return err
+	}
+	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+		if m := j.Importer.master(); m != nil && m.State == session.MasterUp {
+			_ = j.publish(j.ctx, session.MasterDown) // it is tried again after the next attempt
+		}
+		if errors.As(err, &fatal{}) {
+			return err
+		}
+		err = runAttempt(j, newOrigin(j.Server, u))
+		if j.ctx.Err() != nil {
+			return context.Cause(j.ctx)
+		}
+		j.interrupted(err)
+		if err := sleep(j.ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// interrupted notes why the job connects again.
+func (j *job) interrupted(err error) {
+	j.note(func(s *Status) {
+		if s.Problem != err.Error() {
+			j.Log.Warn("the import is interrupted", "source", s.Source.Address, "why", err)
+		}
+		s.Phase, s.Problem = Connecting, err.Error()
+	})
+}
+
+// publish tells all nodes the state of the link. It fails unless the cluster still wants this job. The value is a new one each
+// time, so when this node has it, it also has all that the catalog said before: a node that starts with old settings does no harm.
+func (j *job) publish(ctx context.Context, state session.MasterState) error {
+	if err := j.wanted(ctx); err != nil {
+		return err
+	}
+	if err := j.set(ctx, settings.MasterState, j.master.ID+" "+string(state)+" "+nonce()); err != nil {
+		return err
+	}
+	return j.wanted(ctx)
+}
+
+// wanted waits until the node is in touch with the catalog, and returns an error if the cluster has ended the job.
+func (j *job) wanted(ctx context.Context) error {
+	if err := until(ctx, func() bool { return !j.Server.Fenced() }); err != nil {
+		return err
+	}
+	if m := j.Importer.master(); m == nil || m.ID != j.master.ID {
+		return errStopped
+	}
+	return context.Cause(ctx)
+}
+
+// empty removes all keys and libraries of the cluster, whose clients hear LOADING from then on.
+func (j *job) empty(ctx context.Context, to *applier) error {
+	if err := j.publish(ctx, session.MasterLoading); err != nil {
+		return err
+	}
+	j.note(func(s *Status) {
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Check: s.Check}
+	})
+	return cmp.Or(to.do("FLUSHALL"), to.do("FUNCTION", []byte("FLUSH")))
+}

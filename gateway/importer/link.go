@@ -1,0 +1,158 @@
+package importer
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"math"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+const (
+	// ackEvery is how often a master hears how far the link is. It begins its stream only after such a word.
+	ackEvery = 100 * time.Millisecond
+	noLimit  = math.MaxInt64
+)
+
+var errLapsed = errors.New("the source does not have its stream from where the link broke (see repl-backlog-size there), so all keys are copied again")
+
+// link follows one master.
+type link struct {
+	*attempt
+	addr   string
+	to     *applier
+	id     atomic.Value // a string: the replication ID of its stream
+	offset atomic.Int64 // up to where that was carried out
+	limit  atomic.Int64 // the offset at which it waits, for a check
+	behind atomic.Int64 // bytes
+	up     bool         // guarded by the attempt's mutex
+}
+
+// run returns when the link cannot go on from where it is.
+func (l *link) run() (err error) {
+	if l.to, err = newApplier(l.job, l.addr); err != nil {
+		return err
+	}
+	defer l.to.close()
+	s, at, _, err := l.origin.psync(l.ctx, l.addr, fromScratch, false)
+	if err != nil {
+		return err
+	}
+	l.id.Store(at.id)
+	l.offset.Store(at.offset)
+	in, err := s.snapshot(l.load)
+	for err == nil {
+		err = l.follow(s, in)
+		if s.close(); errors.As(err, &broken{}) && l.ctx.Err() == nil {
+			if s, err = l.resume(err); err == nil {
+				in = s.in
+			}
+		}
+	}
+	return err
+}
+
+func (l *link) load(in io.Reader) (*rdb.Summary, error) {
+	if err := l.empty(l.to); err != nil {
+		return nil, err
+	}
+	return load(l.ctx, l.to, in, l.leads())
+}
+
+// leads tells whether this link brings the libraries of functions, which all masters of a Redis Cluster have.
+func (l *link) leads() bool { return l == l.links[0] }
+
+// resume connects again until the master answers.
+func (l *link) resume(why error) (*server, error) {
+	if err := l.turn(l, why); err != nil {
+		return nil, err
+	}
+	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+		s, at, full, err := l.origin.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()}, false)
+		if full {
+			return nil, errLapsed
+		}
+		if err == nil {
+			l.id.Store(at.id)
+			l.job.note(func(s *Status) { s.Resumes++ })
+			return s, nil
+		}
+		l.job.note(func(s *Status) { s.Problem = err.Error() })
+		if err := sleep(l.ctx, pause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// follow carries out the master's stream.
+func (l *link) follow(s *server, in io.Reader) error {
+	ack := func() error { return s.send("REPLCONF", "ACK", strconv.FormatInt(l.offset.Load(), 10)) }
+	go func() {
+		for ack() == nil && sleep(l.ctx, ackEvery) == nil {
+		}
+	}()
+	if err := l.turn(l, nil); err != nil {
+		return err
+	}
+	asked := false
+	r := &batches{in: in, wants: func(name []byte) (bool, error) {
+		asked = asked || engine.IsWord(name, "REPLCONF")
+		return l.wants(name)
+	}}
+	for {
+		b, err := r.next()
+		if err := cmp.Or(l.apply(b), err); err != nil {
+			return err
+		}
+		if asked {
+			asked, _ = false, ack() // the next read fails too
+		}
+	}
+}
+
+var errFlushed = errors.New("a master of the source has emptied its part, so all keys are copied again")
+
+// wants tells whether a command of the stream is to be carried out.
+func (l *link) wants(name []byte) (bool, error) {
+	is := func(word string) bool { return engine.IsWord(name, word) }
+	switch {
+	case is("PING"), is("REPLCONF"):
+		return false, nil
+	case len(l.links) == 1:
+	case is("FUNCTION"):
+		return l.leads(), nil
+	case is("RESTORE-ASKING"):
+		return false, errResharding
+	case is("FLUSHALL"), is("FLUSHDB"):
+		return false, errFlushed
+	}
+	return l.to.admits(name)
+}
+
+// apply carries out a batch. It waits where that would pass the link's limit.
+func (l *link) apply(b *batch) error {
+	from, done := l.offset.Load(), boundary{}
+	for rest := b.ends; len(rest) > 0; {
+		n := 0
+		err := until(l.ctx, func() bool {
+			for limit := l.limit.Load(); n < len(rest) && from+rest[n].offset <= limit; {
+				n++
+			}
+			return n > 0
+		})
+		if err := cmp.Or(err, l.job.wanted(l.ctx)); err != nil {
+			return err
+		}
+		if err := l.to.apply(b, done, rest[n-1]); err != nil {
+			return err
+		}
+		done, rest = rest[n-1], rest[n:]
+		l.offset.Store(from + done.offset)
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package importer
+
+// Phase is how far an import is.
+type Phase string
+
+const (
+	None       Phase = "none"       // the cluster follows nothing
+	Connecting Phase = "connecting" // or the source makes its snapshot, or a link is broken
+	Copying    Phase = "copying"
+	Following  Phase = "following"
+	Failed     Phase = "failed" // it does not try again
+	Done       Phase = "done"
+)
+
+// Status is the reply of TROUPE IMPORT. Its JSON is for programs, so names stay.
+type Status struct {
+	Phase   Phase  `json:"phase"`
+	Source  Source `json:"source"`
+	Problem string `json:"problem,omitempty"` // why it has failed, or connects again
+	Keys    int64  `json:"keys"`              // that snapshots have brought so far
+	Applied int64  `json:"applied"`           // commands since
+	Behind  int64  `json:"behind"`            // bytes of the source's stream that were still to come, at most a second ago
+	Syncs   int    `json:"syncs"`             // how often all keys were copied
+	Resumes int    `json:"resumes"`           // how often a broken link has gone on where it was
+	Check   *Check `json:"check,omitempty"`   // the last one
+	// PauseMillis is for how long neither side took writes at the switch.
+	PauseMillis float64 `json:"pause_ms,omitempty"`
+	// Note is what a person should know about an import that is done.
+	Note string `json:"note,omitempty"`
+}
+
+// Source is what a source says of itself.
+type Source struct {
+	Address string   `json:"address"`
+	Version string   `json:"version"`
+	Masters []string `json:"masters"`
+	Keys    int64    `json:"keys"`
+	Memory  int64    `json:"memory"`  // bytes
+	Lacking []string `json:"lacking"` // commands that its clients have used, and that Troupe does not have
+}
+
+// Check is a comparison of the source and the cluster.
+type Check struct {
+	Done     bool     `json:"done"`
+	Problem  string   `json:"problem,omitempty"` // why there is no result
+	Keys     int64    `json:"keys"`              // of the source that were compared
+	Differ   int64    `json:"differ"`            // keys; libraries of functions count as one
+	Slots    int      `json:"slots"`             // that have such keys
+	Examples []string `json:"examples,omitempty"`
+}

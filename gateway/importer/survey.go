@@ -1,0 +1,148 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// survey is what was found out about a source.
+type survey struct {
+	Source
+	layout string // of a Redis Cluster, see server.layout; "": it is none
+	// troupe tells that it is a Troupe, whose streams have offsets of their own.
+	troupe bool
+}
+
+var errResharding = errors.New("slots of the source are changing their masters")
+
+// look asks a source about itself. others are servers of it that are asked if its own address does not answer.
+func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // closes the connections
+	s, err := o.dial(ctx, o.url.Host)
+	for i := 0; s == nil && len(others) > 1 && i < len(others); i++ {
+		s, _ = o.dial(ctx, others[i])
+	}
+	if s == nil {
+		return nil, err
+	}
+	about, err := s.info("all")
+	if err != nil && !refused(err) { // a user that is made for replicas may not be allowed to ask
+		return nil, err
+	}
+	v := &survey{Source: Source{Address: o.url.Host, Version: about["redis_version"]}, troupe: about["troupe_version"] != ""}
+	if about["cluster_enabled"] != "1" || v.troupe {
+		v.Masters = []string{s.addr}
+		v.add(about, o.srv.Table)
+		return v, nil
+	}
+	if v.layout, v.Masters, err = s.layout(); err != nil {
+		return nil, err
+	}
+	for _, addr := range v.Masters {
+		if s, err = o.dial(ctx, addr); err != nil {
+			return nil, err
+		}
+		about, err = s.info("all")
+		if err := cmp.Or(err, s.hasLayout(v.layout)); err != nil {
+			return nil, err
+		}
+		v.add(about, o.srv.Table)
+	}
+	return v, nil
+}
+
+// add adds what INFO says of a master.
+func (v *survey) add(about map[string]string, table *command.Table) {
+	for name, value := range about {
+		var n int64
+		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
+			if used, _, _ = strings.Cut(used, "|"); table.Lookup([]byte(used)) == nil {
+				v.Lacking = append(v.Lacking, strings.ToUpper(used))
+			}
+		} else if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", new(int), &n); err == nil {
+			v.Keys += n
+		}
+	}
+	used, _ := strconv.ParseInt(about["used_memory"], 10, 64)
+	v.Memory += used
+	slices.Sort(v.Lacking)
+	v.Lacking = slices.Compact(v.Lacking)
+}
+
+// info returns the fields of a section of INFO.
+func (s *server) info(section string) (map[string]string, error) {
+	text, err := s.do("INFO", section)
+	fields := map[string]string{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			fields[name] = value
+		}
+	}
+	return fields, err
+}
+
+// position is a place in a server's replication stream.
+type position struct {
+	id     string
+	offset int64
+}
+
+// position returns how far the server's stream is, and whether the server is a master.
+func (s *server) position() (at position, master bool, err error) {
+	about, err := s.info("replication")
+	if err != nil {
+		return at, false, err
+	}
+	at.id = about["master_replid"]
+	at.offset, err = strconv.ParseInt(about["master_repl_offset"], 10, 64)
+	return at, about["role"] == "master", err
+}
+
+// layout returns which master of a Redis Cluster has which slots, and the masters' addresses. While a slot of this server is on
+// its way the error is errResharding: the streams of two masters are in no order, so a key that goes from one to the other
+// could be deleted here after it has arrived.
+func (s *server) layout() (layout string, masters []string, err error) {
+	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
+	text, err := s.do("CLUSTER", "NODES")
+	if err != nil {
+		return "", nil, err
+	}
+	for _, line := range slices.Sorted(strings.Lines(text)) {
+		columns := strings.Fields(line)
+		if len(columns) <= firstSlots {
+			continue
+		}
+		addr, _, _ := strings.Cut(columns[address], "@")
+		if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
+			addr = net.JoinHostPort(addr[:colon], addr[colon+1:])
+		} else { // a node that has met no other does not know its address
+			addr = s.addr
+		}
+		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
+	}
+	if strings.Contains(layout, "[") || layout == "" {
+		return "", nil, errResharding
+	}
+	return layout, masters, nil
+}
+
+// hasLayout returns errResharding if the server sees another layout.
+func (s *server) hasLayout(layout string) error {
+	if layout == "" {
+		return nil
+	}
+	now, _, err := s.layout()
+	if err == nil && now != layout {
+		return errResharding
+	}
+	return err
+}

@@ -1,0 +1,185 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/settings"
+)
+
+const (
+	// catchUpWait is how long the links have to catch up, before the source is paused and again after.
+	catchUpWait = 1500 * time.Millisecond
+	// closeEnough is in what time they must have caught up once before the source is paused.
+	closeEnough = 20 * time.Millisecond
+	// shortPause is for how many milliseconds the source's writes are paused at first, so that they go on if this node dies.
+	// longPause is for a source that cannot be told to refuse them.
+	shortPause = "5000"
+	longPause  = "86400000"
+)
+
+// ErrBehind tells that a switch has changed nothing, and may be tried again.
+var ErrBehind = errors.New("the cluster is too far behind the source for a switch")
+
+var errOtherStream = errors.New("the source has been restarted or replaced just now")
+
+// closing are the settings with which a redis-server refuses all writes and keeps its keys.
+var closing = [][2]string{{"min-replicas-max-lag", "10"}, {"min-replicas-to-write", "1000000"}}
+
+// oldMaster is a master of the source during a switch.
+type oldMaster struct {
+	*server
+	link   *link
+	was    []string // its values of closing; nil: they cannot be set
+	paused bool
+}
+
+// switchOver makes the cluster take the source's place. The source stops taking writes, the links carry out what is left, and
+// the cluster takes writes. The source goes on refusing them, as they would be lost.
+func (j *job) switchOver() error {
+	a, err := j.reserve()
+	if err != nil {
+		return err
+	}
+	defer j.busy.Unlock()
+	ctx, cancel := context.WithCancel(j.Importer.ctx)
+	defer cancel() // closes the connections
+	masters := make(oldMasters, len(a.links))
+	for i, l := range a.links {
+		masters[i].link = l
+	}
+	if err := masters.each(func(m *oldMaster) error { return m.prepare(ctx) }); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := masters.close(); err != nil {
+		if stuck := masters.each((*oldMaster).reopen); stuck != nil {
+			return fmt.Errorf("%v; and the source may still refuse writes, see min-replicas-to-write and CLIENT UNPAUSE there: %w", err, stuck)
+		}
+		return err
+	}
+	j.stop()
+	if err := j.set(ctx, settings.Master, ""); err != nil {
+		return fmt.Errorf("the cluster has all of the source, which takes no writes any more; `troupe import stop` opens it: %w", err)
+	}
+	pause := time.Since(began)
+	note := "The source keeps its keys and refuses writes; CONFIG SET min-replicas-to-write 0 there ends that."
+	for i := range masters {
+		if m := &masters[i]; m.was == nil {
+			note = "The source keeps its keys and holds writes back for a day; CLIENT UNPAUSE there ends that."
+		} else if m.paused {
+			_, _ = m.do("CLIENT", "UNPAUSE") // else the pause ends by itself
+		}
+	}
+	j.Log.Info("the cluster has taken the source's place", "source", a.Address, "pause", pause)
+	j.note(func(s *Status) {
+		s.Phase, s.Problem, s.Behind, s.PauseMillis, s.Note = Done, "", 0, float64(pause.Microseconds())/1000, note
+	})
+	return nil
+}
+
+type oldMasters []oldMaster
+
+// each calls f with all masters at the same time.
+func (all oldMasters) each(f func(*oldMaster) error) error {
+	errs := make([]error, len(all))
+	var calls sync.WaitGroup
+	for i := range all {
+		calls.Go(func() { errs[i] = f(&all[i]) })
+	}
+	calls.Wait()
+	return cmp.Or(errs...)
+}
+
+// close returns when the masters take no writes, and the cluster has all that they have taken. Clients get no error before
+// the switch is nearly certain.
+func (all oldMasters) close() error {
+	for _, step := range []func(*oldMaster) error{(*oldMaster).pause, (*oldMaster).catchUp, (*oldMaster).refuse, (*oldMaster).catchUp} {
+		if err := all.each(step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare connects, and waits until the link is close behind the master.
+func (m *oldMaster) prepare(ctx context.Context) (err error) {
+	if m.server, err = m.link.origin.dial(ctx, m.link.addr); err != nil {
+		return err
+	}
+	for _, setting := range closing {
+		was, err := m.do("CONFIG", "GET", setting[0])
+		if err == nil {
+			_, err = m.do("CONFIG", "SET", setting[0], was)
+		}
+		if m.was = append(m.was, was); err != nil {
+			m.was = nil
+			break
+		}
+	}
+	for first := time.Now(); ; {
+		began := time.Now()
+		if err := m.catchUp(); err != nil || time.Since(began) < closeEnough || time.Since(first) > catchUpWait/2 {
+			return err
+		}
+	}
+}
+
+// catchUp waits until the link has carried out all that the master has done so far.
+func (m *oldMaster) catchUp() error {
+	l := m.link
+	switch at, master, err := m.position(); {
+	case err != nil:
+		return err
+	case !master:
+		return fmt.Errorf("%s is a replica, so writes cannot be stopped there: stop them at its master, and then `troupe import stop`", m.addr)
+	case at.id != l.id.Load():
+		return errOtherStream
+	default:
+		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpWait, ErrBehind)
+		defer cancel()
+		return cmp.Or(m.hasLayout(l.layout), until(ctx, func() bool { return l.offset.Load() >= at.offset }), context.Cause(l.ctx))
+	}
+}
+
+// pause holds the master's writes back. Before Redis 6.2 that is not possible, and to refuse them must do.
+func (m *oldMaster) pause() error {
+	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
+	if m.paused = err == nil; !refused(err) {
+		return err
+	}
+	if m.was == nil {
+		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET: stop its writers yourself, and then `troupe import stop`", m.addr)
+	}
+	return nil
+}
+
+func (m *oldMaster) refuse() (err error) {
+	if m.was == nil {
+		_, err = m.do("CLIENT", "PAUSE", longPause, "WRITE")
+	}
+	for i := 0; i < len(m.was) && err == nil; i++ {
+		_, err = m.do("CONFIG", "SET", closing[i][0], closing[i][1])
+	}
+	return err
+}
+
+// reopen lets the master take writes again. It connects anew, as the switch may have failed with its connection.
+func (m *oldMaster) reopen() error {
+	s, err := m.link.origin.dial(context.Background(), m.addr)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	for i := 0; i < len(m.was) && err == nil; i++ {
+		_, err = s.do("CONFIG", "SET", closing[i][0], m.was[i])
+	}
+	if m.paused && err == nil {
+		_, err = s.do("CLIENT", "UNPAUSE")
+	}
+	return err
+}

@@ -1,0 +1,188 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Replication with Redis servers: they may be replicas of the cluster (gateway/export), and the cluster may follow one as its
+// master (gateway/importer).
+
+// Role is what a connection is for.
+type Role uint8
+
+const (
+	RoleClient  Role = iota
+	RoleReplica      // it gets the replication stream
+	RoleMaster       // it brings the commands of the master that the cluster follows
+)
+
+// ReplicationLink is what a connection has to do with replication.
+type ReplicationLink struct {
+	Role Role
+	// Host, Port, RDBOnly and NoKeys are what REPLCONF has said.
+	Host            string
+	Port            int
+	RDBOnly, NoKeys bool
+	Closed          func() // is called at the end of the connection; it may be nil
+}
+
+// Is tells whether the connection has this role. l may be nil.
+func (l *ReplicationLink) Is(r Role) bool {
+	return l == nil && r == RoleClient || l != nil && l.Role == r
+}
+
+// LinkOf returns a copy of the session's Link.
+func LinkOf(s *Session) ReplicationLink {
+	if s.Link == nil {
+		return ReplicationLink{}
+	}
+	return *s.Link
+}
+
+// Replicas are the Redis servers that follow the cluster at this node. Any goroutine may call its methods.
+type Replicas interface {
+	// Status returns them, the oldest first.
+	Status() ([]ReplicaStatus, SyncCounts)
+	// Acknowledged asks them to acknowledge all writes so far. count returns how many have.
+	Acknowledged() (count func() int)
+}
+
+// ReplicaStatus is what INFO shows of a replica.
+type ReplicaStatus struct {
+	Host          string
+	Port          int
+	State         string
+	ID            string        // of its stream
+	Offset, Acked int64         // how many bytes the stream has, and how many of them the replica has acknowledged
+	Lag           time.Duration // since its last acknowledgement
+}
+
+// SyncCounts counts how replicas have begun.
+type SyncCounts struct{ Full, Resumed, Lapsed uint64 }
+
+// Add counts a replica, which may have asked to resume.
+func (c *SyncCounts) Add(resumed, asked bool) {
+	if resumed {
+		c.Resumed++
+		return
+	}
+	if c.Full++; asked {
+		c.Lapsed++
+	}
+}
+
+// Replication are the settings of replication.
+type Replication struct {
+	MinReplicas int           // min-replicas-to-write, 0: any number will do
+	Ping        time.Duration // repl-ping-replica-period
+	Timeout     time.Duration // repl-timeout
+	Linger      time.Duration // repl-backlog-ttl, 0: for ever
+	Master      *Master       // nil: the cluster follows none
+	ReadOnly    bool          // replica-read-only
+	ServeStale  bool          // replica-serve-stale-data
+}
+
+// Master is what the cluster follows. The catalog has it as JSON.
+type Master struct {
+	ID    string           `json:"id"`   // is another one for each import
+	Node  directory.Number `json:"node"` // that has the link
+	URL   string           `json:"url"`  // with its password; empty: files that a client sends
+	Host  string           `json:"host"`
+	Port  int              `json:"port"`
+	State MasterState      `json:"-"`
+}
+
+// MasterState is the state of the link to a master, as ROLE names it.
+type MasterState string
+
+const (
+	MasterDown    MasterState = "connect" // the keys are whole, but may be old
+	MasterLoading MasterState = "sync"    // only some of the keys are there
+	MasterUp      MasterState = "connected"
+)
+
+// Importer follows the master. Any goroutine may call its methods.
+type Importer interface {
+	// Offset returns up to where this node has carried out the master's stream, 0 if another node has the link.
+	Offset() int64
+}
+
+const (
+	errReadOnly   reply.Error = "READONLY You can't write against a read only replica."
+	errMasterDown reply.Error = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+	errImporting  reply.Error = "LOADING Redis is loading the dataset in memory"
+	errDemoted    reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+)
+
+// readOnly tells whether a session must not write, as the cluster follows a master.
+func readOnly(s *Session) bool {
+	l := s.input.settings
+	return l.Master != nil && l.ReadOnly && !s.Link.Is(RoleMaster)
+}
+
+// following returns why a session must not run a command while the cluster follows a master.
+func following(s *Session, info *command.Info) reply.Error {
+	switch l := s.input.settings; {
+	case l.Master == nil || s.Link.Is(RoleMaster):
+	case l.ReadOnly && info.Flags&command.Write != 0:
+		return errReadOnly
+	case l.Master.State != MasterUp && !l.ServeStale && info.Flags&command.Stale == 0:
+		return errMasterDown
+	case l.Master.State == MasterLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
+		return errImporting
+	}
+	return ""
+}
+
+// Demote ends the waits of all blocked clients, which would else take what a master's commands bring.
+func Demote(srv *Server) {
+	w := reply.Writer{}
+	w.Error(errDemoted)
+	for _, b := range srv.blocked() {
+		if b.why.Waiter.Claim() {
+			b.answer(w.Buf)
+		}
+	}
+}
+
+// OpenMaster returns the netloop.Opener of a connection within the process that brings a master's commands.
+func OpenMaster(srv *Server, remote string) netloop.Opener {
+	return func(c *netloop.Conn, w any) netloop.Session {
+		c.Remote = remote
+		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))
+		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &ReplicationLink{Role: RoleMaster}
+		s.Publish(0)
+		srv.mu.Lock()
+		defer srv.mu.Unlock()
+		srv.clients[s.ID] = s
+		return s
+	}
+}
+
+// Do runs a program by messages, and returns its error reply, if any. It is for goroutines that may wait. The saga may still
+// use args if ctx has ended.
+func Do(ctx context.Context, srv *Server, name string, args ...[]byte) error {
+	call := &saga.Call{
+		Cmd: srv.Env.Find(name), Args: append([][]byte{nil}, args...), Now: time.Now().UnixMilli(),
+		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },
+	}
+	done := make(chan struct{})
+	srv.Sagas.Submit(call, func() { close(done) })
+	select {
+	case <-done:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if v, _ := reply.Parse(call.Out.Buf); v.IsError() {
+		return reply.Error(v.Bulk)
+	}
+	return nil
+}

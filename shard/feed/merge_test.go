@@ -1,0 +1,131 @@
+package feed
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// names returns the names of the commands in a stream, without SELECT.
+func names(stream []byte) (all []string) {
+	for len(stream) > 0 {
+		name, count, rest := split(stream)
+		for range count {
+			_, rest = reply.Parse(rest)
+		}
+		if stream = rest; string(name) != "SELECT" {
+			all = append(all, string(name))
+		}
+	}
+	return all
+}
+
+// world has nodes with one shard each, on which sagas run in any order while their feeds are fetched at any time.
+type world struct {
+	shards  []*Shard
+	readers []*Reader
+	ended   [][]string          // by node: the sagas that have committed there
+	after   map[string][]string // the sagas that one must follow
+	parts   map[string]int      // of those that commit
+}
+
+// saga returns the steps of a saga on these nodes.
+func (w *world) saga(number int, nodes []int, commits bool) (steps []func()) {
+	id, name := Saga{ID: uint64(number)}, strconv.Itoa(number)
+	for _, n := range nodes {
+		steps = append(steps, func() {
+			w.after[name] = append(w.after[name], w.ended[n]...)
+			w.shards[n].Begin()
+			w.shards[n].Add(Plain, 0, name)
+			w.shards[n].Ran(id, false)
+		})
+	}
+	for _, n := range nodes {
+		steps = append(steps, func() {
+			if w.shards[n].End(id, commits); commits {
+				w.ended[n], w.parts[name] = append(w.ended[n], name), len(nodes)
+			}
+		})
+	}
+	return steps
+}
+
+func newWorld(t *testing.T, nodes int) *world {
+	w := &world{ended: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
+	for i := range nodes {
+		f, ks := &Feed{}, keyspace.New(0, slot.Count, 1)
+		t.Cleanup(ks.Close)
+		w.readers, w.shards = append(w.readers, f.Read()), append(w.shards, f.Shard(i, ks))
+	}
+	return w
+}
+
+// TestMerge: each saga that commits is in the stream once, whole, and after all that it may have seen. Nothing is left over.
+func TestMerge(t *testing.T) {
+	const nodes = 3
+	for seed := range uint64(500) {
+		r, w, m := rand.New(rand.NewPCG(seed, 0)), newWorld(t, nodes), NewMerger(nodes, nodes)
+		var running [][]func()
+		for i := range 20 {
+			running = append(running, w.saga(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
+		}
+		var stream []string
+		for quiet := 0; quiet < 3; {
+			feeds := make([][]byte, nodes)
+			for _, n := range r.Perm(nodes) {
+				for len(running) > 0 && r.IntN(4) > 0 {
+					i := r.IntN(min(len(running), 5))
+					running[i][0]()
+					if running[i] = running[i][1:]; len(running[i]) == 0 {
+						running = slices.Delete(running, i, i+1)
+					}
+				}
+				feeds[n], _ = w.readers[n].Take()
+			}
+			more, err := m.Round(feeds)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if stream = append(stream, names(more)...); len(running) == 0 {
+				quiet++
+			}
+		}
+		for rest := stream; len(rest) > 0; {
+			name, n := rest[0], 1
+			if rest = rest[1:]; name == "MULTI" {
+				n = slices.Index(rest, "EXEC")
+				name, rest = rest[0], rest[n+1:]
+			}
+			if w.parts[name] != n || slices.ContainsFunc(w.after[name], func(s string) bool { return w.parts[s] > 0 }) {
+				t.Fatalf("seed %d: saga %s has %d parts and follows %v: %v", seed, name, w.parts[name], w.after[name], stream)
+			}
+			delete(w.parts, name)
+		}
+		if len(w.parts) > 0 || m.Settled() != m.round {
+			t.Fatalf("seed %d: %v are missing, %v pending", seed, w.parts, m.sagas)
+		}
+	}
+}
+
+func TestWhatCannotBeToldBreaksTheStream(t *testing.T) {
+	w := newWorld(t, 1)
+	s := w.shards[0]
+	s.Add(Whole, 0, "FLUSHALL")
+	s.Done()
+	entries, _ := w.readers[0].Take()
+	if _, err := NewMerger(1, 2).Round([][]byte{entries}); err != errSomeShards {
+		t.Errorf("FLUSHALL on one shard of two: %v", err)
+	}
+	var k keyspace.Key
+	s.ks.Key(&k, 0, []byte("k"))
+	s.ks.PutString(&k, 0, keyspace.Raw, 1, 0)
+	s.Done()
+	if _, err := w.readers[0].Take(); err != ErrUntold {
+		t.Errorf("a change without a command: %v", err)
+	}
+}
