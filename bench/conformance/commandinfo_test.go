@@ -26,6 +26,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe|figures":   "Troupe's own",
 	"troupe|forget":    "Troupe's own",
 	"troupe|help":      "Troupe's own",
+	"troupe|import":    "Troupe's own",
 	"troupe|move":      "Troupe's own",
 	"troupe|rebalance": "Troupe's own",
 	"troupe|recover":   "Troupe's own",

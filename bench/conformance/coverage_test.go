@@ -22,6 +22,7 @@ var uncovered = map[string]string{
 	"troupe|figures":   "Troupe's own; its tests are beside its handler",
 	"troupe|forget":    "Troupe's own; its tests are beside its handler",
 	"troupe|help":      "Troupe's own; its tests are beside its handler",
+	"troupe|import":    "Troupe's own; its tests are in bench/robustness",
 	"troupe|move":      "Troupe's own; its tests are beside its handler",
 	"troupe|rebalance": "Troupe's own; its tests are beside its handler",
 	"troupe|recover":   "Troupe's own; its tests are beside its handler",

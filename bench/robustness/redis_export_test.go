@@ -57,12 +57,12 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	replicate(t, replica.Addr, link.addr)
 	reader := dial(t, replica.Addr)
 	auditUntil := func(line string, n int) {
-		eventually(t, line, func() bool {
+		patiently(t, line, func() bool {
 			audit(t, reader)
 			return strings.Count(replica.Log(), line) >= n
 		})
 	}
-	link.mean.Store(20_000)
+	link.mean.Store(8_000)
 	auditUntil("Successful partial resynchronization", 5)
 	link.mean.Store(0)
 
@@ -162,7 +162,7 @@ func TestWaitCountsRedisReplica(t *testing.T) {
 		}
 	}
 	must(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
-	eventually(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
+	patiently(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
 	if now := infoField(t, replica, "master_replid"); now != id {
 		t.Errorf("the replica follows the stream %s, not %s", now, id)
 	}

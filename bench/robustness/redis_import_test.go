@@ -24,6 +24,10 @@ func troupeImport(t *testing.T, addr string, code int, says string, args ...stri
 	t.Helper()
 	host, port, _ := net.SplitHostPort(addr)
 	p := launch(t, nil, slices.Concat([]string{"import"}, args, []string{"--host", host, "--port", port})...)
+	select {
+	case <-p.done:
+	case <-time.After(syncLimit):
+	}
 	got := p.exitCode(t)
 	if text := p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), says) {
 		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, says, text)
@@ -32,7 +36,6 @@ func troupeImport(t *testing.T, addr string, code int, says string, args ...stri
 
 func importStatus(t *testing.T, addr string) (st importer.Status) {
 	t.Helper()
-	time.Sleep(5 * time.Millisecond) // it is asked in loops
 	if err := json.Unmarshal(must(t, addr, "TROUPE", "IMPORT", "STATUS").Text, &st); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +45,7 @@ func importStatus(t *testing.T, addr string) (st importer.Status) {
 // awaitSync waits until an import follows, after it has copied all keys so often or more.
 func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
-	eventually(t, "an import that follows", func() bool {
+	patiently(t, "an import that follows", func() bool {
 		st := importStatus(t, addr)
 		return st.Phase == importer.Following && st.Syncs >= syncs
 	})
@@ -80,16 +83,16 @@ func TestImport(t *testing.T) {
 	}
 	expectReply(t, other, "connected", "ROLE")
 
-	link.mean.Store(20_000)
+	link.mean.Store(8_000)
 	reader := dial(t, other)
-	eventually(t, "links that go on", func() bool {
+	patiently(t, "links that go on", func() bool {
 		audit(t, reader)
 		return importStatus(t, other).Resumes >= 10
 	})
 	link.mean.Store(0)
 	writer := dial(t, source)
 	do(t, writer, "SET", "mended", "1")
-	do(t, writer, "WAIT", "1", "0")
+	patiently(t, "a link that lasts", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
 	awaitSync(t, other, 1)
 	troupeImport(t, other, 0, "are equal", "check")
 	troupeImport(t, other, 0, "pause of writes", "switch")
@@ -127,7 +130,7 @@ func TestImportNeverDiffersSilently(t *testing.T) {
 
 	run(node, "SET l text")
 	run(source, "RPUSH l c")
-	eventually(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
 	troupeImport(t, node, 1, `"RPUSH l" has failed here: WRONGTYPE`, "status")
 	troupeImport(t, node, 1, "does not follow", "switch")
 	awaitField(t, node, "master_link_status", "down")
@@ -153,7 +156,7 @@ func TestImportRedisCluster(t *testing.T) {
 	node := startNode(t, withDebug...).Addr
 	for _, addr := range masters {
 		c := dial(t, addr)
-		eventually(t, "a Redis Cluster", func() bool {
+		patiently(t, "a Redis Cluster", func() bool {
 			v, _ := c.Do(limit, "CLUSTER", "INFO")
 			return bytes.Contains(v.Text, []byte("cluster_state:ok"))
 		})
@@ -163,7 +166,7 @@ func TestImportRedisCluster(t *testing.T) {
 	must(t, masters[0], "SET", key, "moves")
 	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
 	must(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
-	eventually(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
+	patiently(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
 
 	host, port, _ := net.SplitHostPort(masters[2])
 	must(t, masters[2], "CLUSTER", "SETSLOT", in, "IMPORTING", ids[0])

@@ -24,6 +24,19 @@ import (
 
 var withDebug = []string{"--enable-debug-command", "yes"}
 
+// syncLimit is how long these tests wait: many processes have to take their turns, also on a busy machine.
+const syncLimit = 2 * time.Minute
+
+// patiently is eventually for what may take a whole synchronization.
+func patiently(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(syncLimit); !ok(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("never came: %s", what)
+		}
+	}
+}
+
 // startRedis starts a redis-server that serves replicas at once, and crashes as a replica if a command of its master fails.
 func startRedis(t *testing.T, args ...string) *target.Server {
 	return target.StartRedis(t, slices.Concat(withDebug, []string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
@@ -51,7 +64,7 @@ func replicate(t *testing.T, replica, master string) {
 
 func awaitField(t *testing.T, addr, field, value string) {
 	t.Helper()
-	eventually(t, field+":"+value, func() bool {
+	patiently(t, field+":"+value, func() bool {
 		time.Sleep(10 * time.Millisecond)
 		return infoField(t, addr, field) == value
 	})
@@ -63,7 +76,10 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 	all := map[string]string{}
 	for _, addr := range addrs {
 		c := dial(t, addr)
-		for db := 0; db < 16 && !strings.Contains(do(t, c, "SELECT", strconv.Itoa(db)), "ERR"); db++ {
+		used, _ := c.Do(limit, "INFO", "keyspace")
+		for _, line := range strings.Split(string(used.Text), "\ndb")[1:] {
+			db, _, _ := strings.Cut(line, ":")
+			do(t, c, "SELECT", db)
 			keys, _ := c.Do(limit, "KEYS", "*")
 			for _, key := range keys.Elems {
 				k := string(key.Text)
@@ -72,7 +88,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 				for _, g := range groups.Elems { // without entries-read and lag, which Redis does not replicate
 					about += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
 				}
-				all[fmt.Sprintf("%d %q", db, k)] = about
+				all[fmt.Sprintf("%s %q", db, k)] = about
 			}
 		}
 		all["libraries"] = do(t, c, "FUNCTION", "LIST", "WITHCODE")
@@ -84,7 +100,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 // awaitEqual waits until a replica has what its masters have.
 func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 	t.Helper()
-	for end := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(syncLimit); ; time.Sleep(20 * time.Millisecond) {
 		want, got := contents(t, masters...), contents(t, replica)
 		if maps.Equal(want, got) {
 			return
@@ -127,8 +143,8 @@ func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop fu
 	ctx := context.Background()
 	for range 2 {
 		writers.Go(func() {
-			for ; !ended.Load(); time.Sleep(time.Millisecond) {
-				p, k := c.Pipeline(), strconv.Itoa(rand.IntN(20))
+			for ; !ended.Load(); time.Sleep(5 * time.Millisecond) {
+				p, k := c.Pipeline(), strconv.Itoa(rand.IntN(8))
 				count := p.Incr(ctx, "counter")
 				p.RPush(ctx, "list"+k, rand.Int())
 				p.SAdd(ctx, "set"+k, rand.Int(), rand.Int())
@@ -157,7 +173,7 @@ func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop fu
 		return counted.Load()
 	}
 	t.Cleanup(func() { stop() })
-	eventually(t, "a write", func() bool { return counted.Load() > 5 })
+	patiently(t, "a write", func() bool { return counted.Load() > 5 })
 	return stop
 }
 

@@ -93,7 +93,8 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 		return fmt.Errorf("--log-level %s: give debug, info or warn, or Redis's words: verbose, notice, warning", terminal.Quote(n.level))
 	}
 	if cfg.Settings["replicaof"] != "" {
-		return fmt.Errorf("--replicaof %s: a node does not start as a replica; --join makes it part of a cluster", cfg.Settings["replicaof"])
+		return fmt.Errorf("--replicaof %s: a node does not start as a replica, as each start would replace the keys of its whole cluster; "+
+			"`troupe import` follows a Redis, and --join makes the node part of a cluster", cfg.Settings["replicaof"])
 	}
 	cfg.Level = new(slog.LevelVar)
 	cfg.Level.Set(at)

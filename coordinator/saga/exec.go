@@ -33,13 +33,34 @@ func transaction(t *Tx) {
 	defer t.UseFunctions(nil)
 	home := t.DB
 	t.Out.Array(len(t.Call.Queue))
-	for i := range t.Call.Queue {
-		q := &t.Call.Queue[i]
-		t.Run(q.Cmd, q.Args)
+	for queue := t.Call.Queue; len(queue) > 0; {
+		steps := singles(t, queue)
+		if len(steps) > 0 {
+			t.Into(steps)
+		} else {
+			t.Run(queue[0].Cmd, queue[0].Args)
+		}
+		queue = queue[max(len(steps), 1):]
 	}
 	if db := t.DB; db != home && t.Call.Selected != nil {
 		t.Defer(func() { t.Call.Selected(db) })
 	}
+}
+
+// singles returns the steps for the commands on one key each with which a queue begins. They take one round together.
+func singles(t *Tx, queue []Queued) []Step {
+	t.steps = t.steps[:0]
+	for i := range queue {
+		cmd, args := queue[i].Cmd, queue[i].Args
+		if cmd.Flags&command.Write != 0 { // a read as an internal step would not count for CLIENT TRACKING
+			cmd = t.env.OnOneKey(cmd, len(args))
+		}
+		if cmd.Route != command.RouteSingle || cmd.KeyPos <= 0 {
+			break
+		}
+		t.steps = append(t.steps, Step{Cmd: cmd, Args: args, Key: cmd.KeyPos})
+	}
+	return t.steps
 }
 
 // plain tells whether a transaction has only commands on one key each, and watches nothing.

@@ -44,27 +44,47 @@ func (a *applier) close() {
 
 // do carries out one command.
 func (a *applier) do(name string, args ...[]byte) error {
-	return a.run(feed.AppendCommand(nil, name, args...), 1)
+	return a.run(feed.AppendCommand(nil, name, args...), 1, false)
 }
 
-// apply carries out a part of a batch.
+// apply carries out a part of a batch. If that has transactions it is one as a whole: a session runs one transaction at a time,
+// and each takes round trips between nodes, so many small ones could not keep up with a master.
 func (a *applier) apply(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
 		return nil
 	}
-	err := a.run(b.text[from.text:to.text], n)
+	err := a.run(b.text[from.text:to.text], n, to.transactions > from.transactions)
 	if err == nil {
 		a.job.note(func(s *Status) { s.Applied += int64(n) })
 	}
 	return err
 }
 
-// run carries out n commands, and returns the first error.
-func (a *applier) run(commands []byte, n int) (first error) {
+// run carries out n commands, perhaps as a transaction, and returns the first error.
+func (a *applier) run(commands []byte, n int, transaction bool) error {
+	text := net.Buffers{commands}
+	if transaction {
+		text = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
+	}
 	var writing sync.WaitGroup // a session does not read while its replies are not read
-	writing.Go(func() { _, _ = a.conn.Write(commands) })
+	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
 	defer writing.Wait()
+	each := func(i int) string { return describe(commands, i) }
+	if !transaction {
+		return a.read(n, each)
+	}
+	all := func(int) string { return "a transaction" }
+	queued := cmp.Or(a.read(1, all), a.read(n, each))
+	if head, _ := a.replies.Peek(1); string(head) != "*" {
+		return cmp.Or(queued, a.read(1, all))
+	}
+	_, _ = readLine(a.replies) // if it fails, so does the next read
+	return a.read(n, each)
+}
+
+// read reads n replies, and returns the first error. what names the command of a reply.
+func (a *applier) read(n int, what func(i int) string) (first error) {
 	for i := range n {
 		switch err := readReply(a.replies, nil); {
 		case err == nil:
@@ -72,7 +92,7 @@ func (a *applier) run(commands []byte, n int) (first error) {
 			a.conn.Close()
 			return cmp.Or(first, fmt.Errorf("the session for the source's commands has ended: %w", err))
 		case first == nil:
-			first = judge(fmt.Errorf("%s has failed here: %w", describe(commands, i), err))
+			first = judge(fmt.Errorf("%s has failed here: %w", what(i), err))
 		}
 	}
 	return first

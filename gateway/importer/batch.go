@@ -21,15 +21,16 @@ const (
 
 // batch is commands to be carried out.
 type batch struct {
-	text []byte
+	text []byte     // without MULTI and EXEC
 	ends []boundary // after each command outside of transactions, and after each EXEC
 }
 
 // boundary is a place in a batch.
 type boundary struct {
-	text     int   // bytes of its text
-	commands int   // how many these are
-	offset   int64 // bytes of the stream, with commands that were left out
+	text         int   // bytes of its text
+	commands     int   // how many these are
+	transactions int   // that have ended
+	offset       int64 // bytes of the stream, with commands that were left out
 }
 
 // batches cuts a replication stream, or an AOF, into batches. None ends within a transaction, so a stream that breaks leaves
@@ -76,11 +77,16 @@ func (r *batches) next() (*batch, error) {
 		if err != nil {
 			return b, err
 		}
-		if wanted {
+		switch {
+		case engine.IsWord(args[0], "MULTI"):
+			open = true
+		case engine.IsWord(args[0], "EXEC"):
+			open, at.transactions = false, at.transactions+1
+		case wanted:
 			b.text = append(b.text, rest[:n]...)
 			at.text, at.commands = len(b.text), at.commands+1
 		}
-		if open = engine.IsWord(args[0], "MULTI") || open && !engine.IsWord(args[0], "EXEC"); !open {
+		if !open {
 			if b.ends = append(b.ends, at); len(b.text) >= readBytes {
 				return b, nil
 			}

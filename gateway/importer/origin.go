@@ -48,7 +48,8 @@ type origin struct {
 }
 
 func newOrigin(srv *session.Server, u *url.URL) *origin {
-	user, password := srv.Config.Value("masteruser"), srv.Config.Value("masterauth")
+	l := srv.Limits.Load()
+	user, password := l.MasterUser, l.MasterAuth
 	if given, ok := u.User.Password(); ok {
 		user, password = u.User.Username(), given
 	} else if u.User != nil { // as redis-cli reads it

@@ -81,13 +81,14 @@ func (c *SyncCounts) Add(resumed, asked bool) {
 
 // Replication are the settings of replication.
 type Replication struct {
-	MinReplicas int           // min-replicas-to-write, 0: any number will do
-	Ping        time.Duration // repl-ping-replica-period
-	Timeout     time.Duration // repl-timeout
-	Linger      time.Duration // repl-backlog-ttl, 0: for ever
-	Master      *Master       // nil: the cluster follows none
-	ReadOnly    bool          // replica-read-only
-	ServeStale  bool          // replica-serve-stale-data
+	MinReplicas            int           // min-replicas-to-write, 0: any number will do
+	Ping                   time.Duration // repl-ping-replica-period
+	Timeout                time.Duration // repl-timeout
+	Linger                 time.Duration // repl-backlog-ttl, 0: for ever
+	Master                 *Master       // nil: the cluster follows none
+	MasterUser, MasterAuth string        // for a master whose URL names none
+	ReadOnly               bool          // replica-read-only
+	ServeStale             bool          // replica-serve-stale-data
 }
 
 // Master is what the cluster follows. The catalog has it as JSON.

@@ -94,8 +94,10 @@ func expiry(c *call) {
 		c.on("DEL")
 	case c.ks.Expiry(r) == 0:
 		c.on("PERSIST")
-	default:
+	case c.name == "GETEX":
 		c.on("PEXPIREAT", integer(c.ks.Expiry(r)))
+	default:
+		c.on("PEXPIREAT", append([][]byte{integer(c.ks.Expiry(r))}, c.args[3:]...)...)
 	}
 }
 
