@@ -78,6 +78,8 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 		}
 	}
 	slices.Sort(missing)
-	fmt.Fprintf(&b, "\nNot there, of Redis %s: %s.\n", target.RedisVersion, strings.Join(missing, ", "))
+	if len(missing) > 0 {
+		fmt.Fprintf(&b, "\nNot there, of Redis %s: %s.\n", target.RedisVersion, strings.Join(missing, ", "))
+	}
 	return b.String()
 }
