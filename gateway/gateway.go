@@ -59,7 +59,7 @@ type Config struct {
 	Cluster *ClusterConfig
 }
 
-// ConsoleConfig is where the node has its page for people, and what monitoring asks for.
+// ConsoleConfig is where the node has its page for people, and what monitoring asks for. With its zero value the node raises no alerts either.
 type ConsoleConfig struct {
 	Port  int  // 0: there is none
 	Given bool // the port was asked for: never take another
@@ -321,16 +321,18 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 	if cfg.Logger != nil {
 		g.Server.Samples.Said, _ = cfg.Logger.Handler().(*figures.Lines)
 	}
-	if cfg.Console.Port == 0 {
+	if cfg.Console == (ConsoleConfig{}) {
 		return nil
 	}
-	g.console, err = console.Start(console.Config{
+	c := console.Config{
 		Bind: cfg.Bind, Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
-	})
-	if err == nil {
-		g.Server.Ports.Console.Store(int32(g.console.Addr().Port))
+		Dir:     g.storage.dir, Announce: func(channel, message string) { pubsub.Announce(g.hub, channel, message) },
 	}
+	if cfg.Cluster != nil && cfg.Cluster.TLS != nil {
+		c.CertEnds = cfg.Cluster.TLS.Ends
+	}
+	g.console, err = console.Start(c)
 	return err
 }
 

@@ -242,7 +242,7 @@ func (m *member) loads() (loads []catalog.ShardLoad) {
 	for i, h := range m.g.Node.Env.Shards {
 		if d.Mine(i) && h.Owner() == 0 {
 			resident := h.Engine.Resident.Load()
-			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit})
+			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, Work: int64(m.g.Server.Samples.Work.Of(i))})
 		}
 	}
 	return loads
@@ -297,6 +297,9 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for i := range st.Nodes {
 		st.Nodes[i].Keys = keysOf(st, st.Nodes[i].Number)
+	}
+	for _, m := range r.Plan {
+		st.Planned = append(st.Planned, session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Why: m.Why.String()})
 	}
 	for _, v := range r.Moves {
 		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {

@@ -58,6 +58,9 @@ func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []direc
 // Copying implements session.Copying.
 func (m *member) Copying() session.CopyStats {
 	st := m.g.storage.partners.Stats()
+	for _, f := range m.g.storage.partners.Fills() {
+		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
+	}
 	st.Marked = len(cluster.Marks{Of: m.Cluster}.Last().Positions) > 0
 	return st
 }

@@ -50,6 +50,7 @@ func (k *keeper) Begin(done func(error)) bool {
 	ctx, cancel := context.WithCancel(k.replicas.ctx)
 	s := &saving{began: time.Now(), cancel: cancel, over: make(chan struct{})}
 	k.running = s
+	k.written.Store(0)
 	k.replicas.done.Go(func() {
 		changes, err := k.save(ctx)
 		k.ended(ctx, s, changes, err)

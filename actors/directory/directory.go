@@ -25,6 +25,10 @@ const DefaultCopies = 2
 // DefaultReplaceAfter is for how many seconds a member that rests is waited for where the setting `replace-after` was never set.
 const DefaultReplaceAfter = 60
 
+// DefaultRebalanceOps is by how many commands a second two members must differ before shards move for that, where the setting
+// `rebalance-min-ops` was never set. It is about a fifth of what a processor runs without pipelines.
+const DefaultRebalanceOps = 20_000
+
 // MaxCopies is how many processes can have a shard's data at most, its owner's included.
 const MaxCopies = 5
 
@@ -149,6 +153,8 @@ type Assignment struct {
 	Holders [MaxCopies - 1]Process
 	// Home is the member that has lent the shard for the time of its rest, 0: none has.
 	Home Number
+	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
+	Why uint8
 }
 
 // HandedOver tells whether the owner has the shard from another one that has stopped to serve it, and whose log it had a copy

@@ -79,6 +79,12 @@ func (t *TLS) current() (*tls.Certificate, *x509.CertPool) {
 	return t.cert, t.roots
 }
 
+// Ends returns when the node's certificate expires.
+func (t *TLS) Ends() time.Time {
+	cert, _ := t.current()
+	return cert.Leaf.NotAfter
+}
+
 // ServerConfig returns the configuration of a listener: TLS 1.3, and who connects
 // must present a certificate of the authority.
 func (t *TLS) ServerConfig() *tls.Config {

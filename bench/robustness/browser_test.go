@@ -2,6 +2,7 @@ package robustness
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -28,7 +29,8 @@ func browse(t *testing.T, address string) *tab {
 		t.Skip(err)
 	}
 	alloc, end := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless, chromedp.NoSandbox, chromedp.NoFirstRun,
-		chromedp.StartTimeout(limit), chromedp.Flag("hide-scrollbars", true))
+		chromedp.StartTimeout(limit), chromedp.Flag("hide-scrollbars", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // there is no network beyond the nodes
 	t.Cleanup(end)
 	ctx, close := chromedp.NewContext(alloc)
 	t.Cleanup(close)
@@ -79,4 +81,33 @@ func (p *tab) click(selector, text string) {
 func (p *tab) say(command string) {
 	p.t.Helper()
 	p.do(chromedp.Focus("#cmd"), chromedp.KeyEvent(command+"\r"))
+}
+
+// open goes to a screen.
+func (p *tab) open(screen string) {
+	p.t.Helper()
+	p.eval(`(location.hash = "` + screen + `")`)
+}
+
+// await returns the text that a promise comes to.
+func (p *tab) await(promise string) string {
+	p.t.Helper()
+	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](promise, chromedp.EvalAwaitPromise))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return text
+}
+
+// drag drags the mouse over the heat map, from one time to another.
+func (p *tab) drag(from, to time.Time) {
+	p.t.Helper()
+	p.await(fmt.Sprintf(`import("/state.js").then(async ({ past }) => {
+		while (!window.heat || past.value.from + past.value.took.length <= %[2]d) await new Promise(f => setTimeout(f, 50))
+		await new Promise(f => setTimeout(f))
+		const p = past.value, r = heat.getBoundingClientRect(), axis = 56
+		const mouse = (type, at) => heat.dispatchEvent(new PointerEvent(type, { pointerId: 1, buttons: 1, clientX: r.left + axis + (at - p.from) / p.took.length * (r.width - axis) }))
+		mouse("pointerdown", %[1]d); mouse("pointermove", %[2]d); mouse("pointerup", %[2]d)
+		return ""
+	})`, from.Unix(), to.Unix()))
 }

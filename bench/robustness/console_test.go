@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -35,12 +36,32 @@ func TestConsoleSaysWhatIsWrong(t *testing.T) {
 	p.shows("h1", "All is well. Nothing needs you.")
 	p.shows(".more", "on 3 of 3 nodes. Any one node may stop without loss.")
 
+	sentinel := b.client(1).PSubscribe(t.Context(), "+*")
+	defer sentinel.Close()
+	if _, err := sentinel.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	// The page keeps what it has said, as a test on a busy machine may look too late.
+	p.eval(`import("/state.js").then(s => s.finding.subscribe(f => document.head.append(Object.assign(document.createElement("said"), {innerText: f.say}))))`)
+	p.shows("said", "All is well")
 	victim.kill()
-	t.Logf("%v after a node was killed the page said so", p.shows("h1", "do not answer").Round(time.Millisecond))
+	t.Logf("%v after a node was killed the page said so", p.shows("said", "do not answer").Round(time.Millisecond))
 	if title := p.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
 		t.Error("the title says something else")
 	}
 	p.shows("h1", victim.name+" is gone. All data is served.")
+	who := fmt.Sprintf("%s %s %d", victim.name, victim.host, victim.port)
+	for _, want := range []string{"+sdown: master " + who, "+odown: master " + who, "+failover-end: master " + who, "+switch-master: " + who + " 127.0.0.1 "} {
+		for got, err := any(nil), error(nil); !strings.Contains(fmt.Sprint(got), want); {
+			if got, err = sentinel.ReceiveTimeout(t.Context(), limit); err != nil {
+				t.Fatalf("Sentinel's %s: %v", want, err)
+			}
+		}
+	}
+	if out := outputOf(t, "cluster", "status", "--port", fmt.Sprint(a.port)); !strings.HasPrefix(out, victim.name+" is gone. All data is served.") {
+		t.Errorf("the terminal says something else: %s", out)
+	}
 
 	// The page goes on with another node when its own has gone, without being loaded again.
 	victim.start()
@@ -67,7 +88,7 @@ func TestConsoleSaysWhatIsWrong(t *testing.T) {
 	p.eval(`(location.hash = "cluster")`)
 	b.signal(syscall.SIGSTOP)
 	defer b.signal(syscall.SIGCONT)
-	p.shows(".nd h3", "silent")
+	p.shows(".nd h3", "figures from then")
 }
 
 // TestConsoleCannotHurt: it is read only until it is unlocked, each button says its command, and that does the same elsewhere.
@@ -99,7 +120,9 @@ func TestConsoleCannotHurt(t *testing.T) {
 	if got := a.order(strings.Fields(command)...); got != "OK" { // as a terminal would send it
 		t.Errorf("%s: %s", command, got)
 	}
-	p.shows(".nd h3", "hands its shards over")
+	p.shows(".nd h3", "its shards over")
+	p.eval(`(location.hash = "log")`)
+	p.shows("main", "command=SET k … from=127.0.0.1:")
 }
 
 // TestConsoleFindsKeysAndSlowCommands: an exact name opens at once, and what is slow is there in two clicks.
@@ -177,15 +200,17 @@ const manyNodes = `(async () => {
 	view.value = { ...view.value, nodes, shards: shards() }
 	await drawn()
 	const times = []
+	let names = 0 // counted at once, as the node's own view comes back each second
 	for (let i = 0; i < 20; i++) {
 		const next = { ...view.value, nodes, shards: shards() }, began = performance.now()
 		view.value = next
 		await Promise.resolve()
 		document.body.offsetHeight
 		times.push(performance.now() - began)
+		names = Math.max(names, document.querySelectorAll('.mini b').length)
 		await drawn()
 	}
-	return document.querySelectorAll('.mini b').length + ' ' + times.sort((a, b) => a - b)[10].toFixed(1)
+	return names + ' ' + times.sort((a, b) => a - b)[10].toFixed(1)
 })()`
 
 // TestConsoleManyNodes: names never vanish, however many nodes there are.
@@ -194,12 +219,18 @@ func TestConsoleManyNodes(t *testing.T) {
 	c := startCluster(t, 2)
 	p := browse(t, c.nodes[0].page()+"#cluster")
 	p.shows(".nd h3", c.nodes[1].name)
-	got, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](manyNodes, chromedp.EvalAwaitPromise))
-	if err != nil {
-		t.Fatal(err)
-	}
-	names, millis, _ := strings.Cut(got, " ")
+	names, millis, _ := strings.Cut(p.await(manyNodes), " ")
 	if t.Logf("an update of 64 nodes with 1,024 shards takes %s ms", millis); names != "64" {
 		t.Errorf("%s names of 64", names)
+	}
+
+	// All of the page has come from its node, in less than 100 KB.
+	t.Logf("first paint after %s ms", p.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
+	const files = `performance.getEntries().filter(e => e.initiatorType && e.initiatorType != "fetch")`
+	if size, _ := strconv.Atoi(p.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 || size > 100_000 {
+		t.Errorf("the page is %d bytes", size)
+	}
+	if foreign := p.eval(files + `.map(e => e.name).filter(name => !name.startsWith(location.origin))`); foreign != "" {
+		t.Errorf("it has asked for %s", foreign)
 	}
 }

@@ -2,12 +2,14 @@ package robustness
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,38 +19,36 @@ import (
 )
 
 // queries are those of Grafana's dashboard 763 for redis_exporter (its repository's contrib folder), and the metrics that
-// dashboard 11835 reads: they must find series here, too. moves tells that the load of the test makes a value grow.
-var queries = []struct {
-	expr  string
-	moves bool
-}{
-	{`max(max_over_time(redis_uptime_in_seconds{instance=~"$instance"}[10s]))`, true},
-	{`sum(redis_connected_clients{instance=~"$instance"})`, true},
-	{`sum(redis_blocked_clients{instance=~"$instance"})`, false},
-	{`sum(100 * (redis_memory_used_bytes{instance=~"$instance"} / redis_memory_max_bytes{instance=~"$instance"}))`, true},
-	{`sum(rate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`, true},
-	{`irate(redis_keyspace_hits_total{instance=~"$instance"}[5m])`, true},
-	{`irate(redis_keyspace_misses_total{instance=~"$instance"}[5m])`, true},
-	{`redis_memory_used_bytes{instance=~"$instance"}`, true},
-	{`redis_memory_max_bytes{instance=~"$instance"}`, true},
-	{`sum(rate(redis_net_input_bytes_total{instance=~"$instance"}[5m]))`, true},
-	{`sum(rate(redis_net_output_bytes_total{instance=~"$instance"}[5m]))`, true},
-	{`sum (redis_db_keys{instance=~"$instance"}) by (db, instance)`, true},
-	{`sum (redis_db_keys{instance=~"$instance"}) by (instance) - sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`, true},
-	{`sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`, true},
-	{`sum(rate(redis_expired_keys_total{instance=~"$instance"}[5m])) by (instance)`, false},
-	{`sum(rate(redis_evicted_keys_total{instance=~"$instance"}[5m])) by (instance)`, false},
-	{`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) / sum(irate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`, true},
-	{`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) != 0`, true},
-	{`redis_up`, true},
-	{`redis_commands_processed_total`, true},
-	{`redis_instance_info{role="master"}`, true},
-	{`redis_cluster_state`, true},
-	{`redis_config_maxclients`, true},
-	{`redis_total_system_memory_bytes`, true},
-	{`redis_memory_used_rss_bytes`, true},
-	{`redis_connected_slaves`, false},
-	{`redis_rdb_last_save_timestamp_seconds`, true},
+// dashboard 11835 reads: they must find series here, too. The load of the test makes each grow.
+var queries = []string{
+	`max(max_over_time(redis_uptime_in_seconds{instance=~"$instance"}[10s]))`,
+	`sum(redis_connected_clients{instance=~"$instance"})`,
+	`sum(redis_blocked_clients{instance=~"$instance"})`,
+	`sum(100 * (redis_memory_used_bytes{instance=~"$instance"} / redis_memory_max_bytes{instance=~"$instance"}))`,
+	`sum(rate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`,
+	`irate(redis_keyspace_hits_total{instance=~"$instance"}[5m])`,
+	`irate(redis_keyspace_misses_total{instance=~"$instance"}[5m])`,
+	`redis_memory_used_bytes{instance=~"$instance"}`,
+	`redis_memory_max_bytes{instance=~"$instance"}`,
+	`sum(rate(redis_net_input_bytes_total{instance=~"$instance"}[5m]))`,
+	`sum(rate(redis_net_output_bytes_total{instance=~"$instance"}[5m]))`,
+	`sum (redis_db_keys{instance=~"$instance"}) by (db, instance)`,
+	`sum (redis_db_keys{instance=~"$instance"}) by (instance) - sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`,
+	`sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`,
+	`sum(rate(redis_expired_keys_total{instance=~"$instance"}[5m])) by (instance)`,
+	`sum(rate(redis_evicted_keys_total{instance=~"$instance"}[5m])) by (instance)`,
+	`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) / sum(irate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`,
+	`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) != 0`,
+	`redis_up`,
+	`redis_commands_latencies_usec_bucket{cmd="get"}`,
+	`redis_commands_processed_total`,
+	`redis_instance_info{role="master"}`,
+	`redis_cluster_state`,
+	`redis_config_maxclients`,
+	`redis_total_system_memory_bytes`,
+	`redis_memory_used_rss_bytes`,
+	`redis_connected_slaves`,
+	`redis_rdb_last_save_timestamp_seconds`,
 }
 
 // prometheus is a running Prometheus, Debian's.
@@ -71,9 +71,10 @@ func scrapes(t *testing.T, pages ...string) *prometheus {
 	for _, p := range pages {
 		targets = append(targets, strconv.Quote(strings.TrimPrefix(p, "http://")))
 	}
-	config := fmt.Sprintf("global: {scrape_interval: 1s}\nscrape_configs:\n- job_name: redis\n  static_configs:\n  - targets: [%s]\n", strings.Join(targets, ", "))
+	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs:\n- job_name: redis\n  static_configs:\n  - targets: [%s]\n", strings.Join(targets, ", "))
 	file := filepath.Join(dir, "prometheus.yml")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+	rules := outputOf(t, "metrics", "rules")
+	if err := errors.Join(os.WriteFile(file, []byte(config), 0o600), os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(rules), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	port := freePorts(t, 1)[0]
@@ -97,7 +98,7 @@ func (s *sample) number() float64 {
 
 // query returns what Prometheus finds; nil, too, if it does not answer yet.
 func (p *prometheus) query(expr string) []sample {
-	r, err := http.Get(p.base + "/api/v1/query?query=" + url.QueryEscape(strings.ReplaceAll(expr, "$instance", ".*")))
+	r, err := http.Get(p.base + "/api/v1/query?query=" + url.QueryEscape(strings.NewReplacer("$instance", ".*", "$job", "redis", "$__rate_interval", "1m").Replace(expr)))
 	if err != nil {
 		return nil
 	}
@@ -117,7 +118,9 @@ func TestPrometheus(t *testing.T) {
 	}
 	p := scrapes(t, pages...)
 	client := c.nodes[0].client(3)
+	go client.BLPop(t.Context(), 0, "nothing")
 	load := func() {
+		client.Set(t.Context(), "brief", 1, time.Millisecond)
 		for i := range 300 {
 			key := fmt.Sprint("k", i)
 			client.Set(t.Context(), key, i, time.Duration(i%2)*time.Hour)
@@ -126,9 +129,12 @@ func TestPrometheus(t *testing.T) {
 		}
 	}
 	for _, q := range queries {
+		if strings.Contains(q, "evicted") {
+			client.Do(t.Context(), "CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", "1")
+		}
 		found := func() bool {
-			for _, s := range p.query(q.expr) {
-				if !q.moves || s.number() > 0 {
+			for _, s := range p.query(q) {
+				if s.number() > 0 {
 					return true
 				}
 			}
@@ -136,11 +142,13 @@ func TestPrometheus(t *testing.T) {
 		}
 		for end := time.Now().Add(limit); !found(); load() {
 			if time.Now().After(end) {
-				t.Errorf("no series with a value: %s", q.expr)
+				t.Errorf("no series with a value: %s", q)
 				break
 			}
 		}
+		client.ConfigSet(t.Context(), "maxmemory", "0")
 	}
+	client.Del(t.Context(), "brief")
 	// Each node tells of its own keys, so that the sum is that of the cluster.
 	want := client.DBSize(t.Context()).Val()
 	c.await("all keys in Prometheus", func() string {
@@ -159,4 +167,31 @@ func TestPrometheus(t *testing.T) {
 			t.Errorf("Prometheus has %v, INFO %s", own, info.Text)
 		}
 	}
+	ownDashboardAndRules(c, p)
+}
+
+// ownDashboardAndRules: each chart of `troupe metrics dashboard` has a series, and the rules hand on an alert of the cluster.
+func ownDashboardAndRules(c *cluster, p *prometheus) {
+	found := func(expr string) {
+		c.await(expr, func() string {
+			if len(p.query(expr)) == 0 {
+				return "no series"
+			}
+			return ""
+		})
+	}
+	charts := regexp.MustCompile(`"expr": (".*")`).FindAllStringSubmatch(outputOf(c.t, "metrics", "dashboard"), -1)
+	if len(charts) < 50 {
+		c.t.Errorf("the dashboard has %d charts", len(charts))
+	}
+	for _, chart := range charts {
+		if expr, _ := strconv.Unquote(chart[1]); !strings.Contains(expr, "_size_bytes") { // of files, which these nodes have not
+			found(expr)
+		}
+	}
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	found(`ALERTS{alertname="TroupeAlert",name="no_quorum",severity="critical",alertstate="firing"}`)
+	found(`ALERTS{alertname="TroupeNodeSilent"}`)
+	found(`ALERTS{alertname="TroupeKeysNotServed"}`)
 }

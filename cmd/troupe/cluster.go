@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -42,7 +43,7 @@ func statusCommand(node *remote) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
-			p := page{out: out, style: terminal.StyleOf(out), shards: shards}
+			p := page{node: node, out: out, style: terminal.StyleOf(out), shards: shards}
 			show := p.show
 			if asJSON {
 				show = showJSON
@@ -57,7 +58,7 @@ func statusCommand(node *remote) *cobra.Command {
 			if err := show(out, st, time.Now()); err != nil {
 				return err
 			}
-			if v := verdictOf(st); !v.served {
+			if !allServed(st) {
 				return unserved
 			}
 			return nil
@@ -76,25 +77,50 @@ func showJSON(w io.Writer, st *session.ClusterStatus, _ time.Time) error {
 }
 
 func rebalanceCommand(node *remote) *cobra.Command {
-	return &cobra.Command{
+	var dry bool
+	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the shards evenly over the nodes",
-		Args:  cobra.NoArgs,
+		Long: "Spreads the shards evenly over the nodes, now: by their number, then by their size, then by their commands.\n" +
+			"The cluster does the same by itself once it has been uneven for a while.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
+			if dry {
+				return preview(node, c.OutOrStdout())
+			}
 			moves, err := node.ask("TROUPE", "REBALANCE")
 			if err != nil {
 				return err
 			}
 			switch moves {
 			case "0":
-				fmt.Fprintln(c.OutOrStdout(), "The shards are spread evenly: none has to move.")
+				fmt.Fprintln(c.OutOrStdout(), noMoves)
 			default:
 				fmt.Fprintf(c.OutOrStdout(), "Shards that move: %s. Follow them with `troupe cluster status --watch`.\n", moves)
 			}
 			return nil
 		},
 	}
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what would move, and why")
+	return cmd
+}
+
+const noMoves = "The shards are spread evenly: none has to move."
+
+// preview shows what a rebalance would move.
+func preview(node *remote, out io.Writer) error {
+	st, err := node.status()
+	if err != nil {
+		return err
+	}
+	if len(st.Planned) == 0 {
+		fmt.Fprintln(out, noMoves)
+	}
+	for _, m := range st.Planned {
+		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.Reason(m.Why))
+	}
+	return nil
 }
 
 func forgetCommand(node *remote) *cobra.Command {

@@ -65,14 +65,14 @@ func awaitServed(ctx context.Context, node *remote, out io.Writer) error {
 		if err != nil {
 			return p.end(err)
 		}
-		v := verdictOf(st)
-		if v.served {
-			return p.end(nil, "The cluster goes on: "+v.text)
+		far := fmt.Sprintf("%d of %d shards are served", served(st), len(st.Shards))
+		if allServed(st) {
+			return p.end(nil, fmt.Sprintf("The cluster goes on: %s, %s, all served.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
 		}
 		if time.Now().After(end) {
-			return p.end(fmt.Errorf("the cluster goes on, and not all of it serves yet: %s\nSee `troupe cluster status --watch`", v.text))
+			return p.end(fmt.Errorf("the cluster goes on, and not all of it serves yet: %s\nSee `troupe cluster status --watch`", far))
 		}
-		p.show(fmt.Sprintf("%d of %d shards are served", served(st), len(st.Shards)))
+		p.show(far)
 		select {
 		case <-ctx.Done():
 			return p.end(nil, "It goes on: see `troupe cluster status --watch`.")

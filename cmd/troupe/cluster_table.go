@@ -13,11 +13,13 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
 // page is how a status is shown to people.
 type page struct {
+	node   *remote   // that is asked for figures, nil: none is
 	out    io.Writer // where it will be seen
 	style  terminal.Style
 	shards bool // each of them, and the catalog
@@ -25,9 +27,11 @@ type page struct {
 
 // show writes a status: first what it comes to, then the nodes and what moves.
 func (p *page) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
-	v := verdictOf(st)
-	v.cure = lines(v.cure, p.out)
-	fmt.Fprintln(w, v.paint(p.style))
+	var nodes []figures.Node
+	if p.node != nil && allServed(st) { // else a silent node would be waited for, and there is worse to tell
+		nodes, _ = figuresOf(p.node, now) // without them the status is judged by itself
+	}
+	p.verdict(w, st, nodes, now)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	p.nodes(t, st, now)
 	showMoves(t, st)

@@ -46,13 +46,14 @@ func threeNodes() *session.ClusterStatus {
 	st.Nodes[2].Keys, st.Nodes[2].Heard = 187_497, testTime-300_000
 	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
 	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
+	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Why: "busy"}}
 	st.Links = []session.Link{{Peer: 2, Up: true}, {Peer: 3}}
 	return st
 }
 
-const statusOfThree = `3 nodes, 4 shards: 1 NOT SERVED.
-Start again what does not answer: node-3.
-To give up what was there: ` + "`troupe cluster forget node-3`" + `.
+const statusOfThree = `1 of 4 shards do not answer.
+node-3 stopped answering 5 min ago. Its keys were only there.
+Go on without them: ` + "`troupe cluster forget node-3`" + `.
 
 NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE
 node-1  10.0.0.1:6379  b     2       1 234 567  up, answers
@@ -96,7 +97,7 @@ func TestStatusOfKept(t *testing.T) {
 	if err := (&page{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"node-3. Keys that are on a disk come back with it.", "down for 60 min, keys on its disk\n"} {
+	for _, want := range []string{"Start it again: its keys are on its disk", "down for 60 min, keys on its disk\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}
@@ -134,23 +135,25 @@ func TestVerdict(t *testing.T) {
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
 	}
 	for want, change := range map[string]func(*session.ClusterStatus){
-		"3 nodes, 4 shards, all served.": all,
-		"3 nodes, 4 shards, all served; 1 on the way to another node.": func(st *session.ClusterStatus) {
+		"All is well.": all,
+		"All is well. Nothing needs you.": func(st *session.ClusterStatus) {
 			moves := st.Moves
 			all(st)
 			st.Moves = moves
 		},
-		"No majority: this node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
+		"This node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
 			all(st)
 			st.Judge(false, func(directory.Number) bool { return true })
 		},
-		"3 nodes, 4 shards: 2 NOT SERVED.": func(st *session.ClusterStatus) { // before the catalog says so
+		"2 of 4 shards do not answer.": func(st *session.ClusterStatus) { // before the catalog says so
 			st.Judge(true, func(n directory.Number) bool { return n == 2 })
 		},
 	} {
 		st := threeNodes()
 		change(st)
-		if got := verdictOf(st); got.text != want || got.served != strings.Contains(want, "all served") {
+		var out strings.Builder
+		new(page).verdict(&out, st, nil, time.UnixMilli(testTime))
+		if got := out.String(); !strings.HasPrefix(got, want) || allServed(st) != strings.Contains(want, "well") {
 			t.Errorf("%+v, want %s", got, want)
 		}
 	}
@@ -267,6 +270,7 @@ func TestClusterCommands(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
 	for _, c := range []struct{ words, want, asked string }{
+		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: one node ran many more commands", ""},
 		{"rebalance", "Shards that move: 3. Follow them", "rebalance"},
 		{"move 2 node-2", "Shard 2 goes to node-2.", "move 2 to 2"},
 		{"forget node-3 --yes", "Node node-3 is forgotten. Shards that begin empty on other nodes: 1.", "forget 3"},
@@ -322,7 +326,7 @@ func TestClusterErrors(t *testing.T) {
 		}
 	}
 	if out, err := command(context.Background(), "cluster", "status", "--pass", "secret", "--port", locked); err != nil ||
-		!strings.Contains(out, "a node on its own") {
+		!strings.Contains(out, "a second, and there are copies") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -354,8 +358,8 @@ func TestClusterWatch(t *testing.T) {
 	var out buffer
 	ended := make(chan error, 1)
 	go func() { ended <- commandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
-	out.await(t, "3 nodes, 4 shards")
-	for end := time.Now().Add(patience); strings.Count(out.String(), "3 nodes, 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
+	out.await(t, "1 of 4 shards")
+	for end := time.Now().Add(patience); strings.Count(out.String(), "1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("it is shown once only")
 		}

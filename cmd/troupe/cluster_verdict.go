@@ -1,11 +1,14 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
+	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -17,68 +20,52 @@ func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 // unserved is the exit code of `status` where some keys are not served.
 const unserved exitCode = 2
 
-// verdict is what a status comes to, in a sentence, and what to do about it.
-type verdict struct {
-	served bool
-	text   string
-	cure   string // "": there is nothing to do
+// allServed tells whether all keys are served.
+func allServed(st *session.ClusterStatus) bool { return st.Quorum && served(st) == len(st.Shards) }
+
+// lately is for how many seconds figures are asked for.
+const lately = 4
+
+// figuresOf returns what the nodes have done lately. more are further words of TROUPE FIGURES.
+func figuresOf(node *remote, now time.Time, more ...string) (nodes []figures.Node, err error) {
+	text, err := node.ask(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - lately)}, more...)...)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
+		return nil, fmt.Errorf("the node speaks of its figures in a way that this program does not know: %w", err)
+	}
+	return nodes, nil
 }
 
-func verdictOf(st *session.ClusterStatus) verdict {
-	down, moving := 0, len(st.Moves)
-	for i := range st.Shards {
-		if !st.Shards[i].Up {
-			down++
+// verdict writes how the cluster is, in the words of its page and its alerts.
+func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
+	for _, f := range health.Judge(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli()}) {
+		switch f.Level {
+		case health.Bad:
+			f.Say = p.style.Bad(f.Say)
+		case health.Warn:
+			f.Say = p.style.Warn(f.Say)
+		case health.Silenced:
+			f.Say = "Silenced: " + f.Say
+		default:
+			f.Say = p.style.Good(f.Say)
 		}
-	}
-	var silent []string
-	kept := "" // what comes back with them
-	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == directory.Down.String() || n.State == session.Unreachable {
-			silent = append(silent, nodeName(n))
-			if n.OnDisk && n.Shards > 0 {
-				kept = " Keys that are on a disk come back with it."
-			}
+		if f.Cure != "" {
+			f.Why += fmt.Sprintf("\n%s: `%s`.", f.Does, inShell(f.Cure))
 		}
+		fmt.Fprintf(w, "%s\n%s\n", f.Say, lines(f.Why, p.out))
 	}
-	size := fmt.Sprintf("%s, %s", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard"))
-	names := strings.Join(silent, ", ")
-	switch {
-	case !st.Quorum:
-		if len(silent) == 0 && st.Missing != nil {
-			names = strings.Join(st.Missing.Nodes, ", ")
-		}
-		return verdict{text: "No majority: this node has lost touch with most of the cluster.",
-			cure: fmt.Sprintf("It serves no keys until enough of the others are back: %s.\n"+
-				"If they are gone for good, or began anew: `troupe cluster recover`.", names)}
-	case down > 0:
-		node := "NODE"
-		if len(silent) == 1 {
-			node = names
-		}
-		return verdict{text: fmt.Sprintf("%s: %d NOT SERVED.", size, down),
-			cure: fmt.Sprintf("Start again what does not answer: %s.%s\nTo give up what was there: `troupe cluster forget %s`.", names, kept, node)}
-	case len(silent) > 0:
-		return verdict{served: true, text: size + ", all served.", cure: "Not there, and without shards: " + names + "."}
-	case moving > 0:
-		return verdict{served: true, text: fmt.Sprintf("%s, all served; %d on the way to another node.", size, moving)}
-	}
-	v := verdict{served: true, text: size + ", all served."}
-	if st.ID == "" {
-		v.cure = "It is a node on its own."
-	}
-	return v
 }
 
-func (v *verdict) paint(s terminal.Style) string {
-	text := s.Good(v.text)
-	if !v.served {
-		text = s.Bad(v.text)
+// inShell returns a client's command as it is typed in a shell.
+func inShell(command string) string {
+	words := strings.Fields(command)
+	if words[0] != "TROUPE" {
+		return "redis-cli " + command
 	}
-	if v.cure != "" {
-		text += "\n" + v.cure
-	}
-	return text
+	words[0], words[1] = "troupe cluster", strings.ToLower(words[1])
+	return strings.Join(words, " ")
 }
 
 func plural(n int, what string) string {

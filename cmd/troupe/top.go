@@ -2,11 +2,9 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -34,7 +32,7 @@ func topCommand() *cobra.Command {
 			if _, err := node.status(); err != nil {
 				return err
 			}
-			t := top{node: node, style: terminal.StyleOf(c.OutOrStdout())}
+			t := top{page: page{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout())}}
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}
@@ -44,31 +42,17 @@ func topCommand() *cobra.Command {
 
 // top shows figures, and remembers the last ones, as counts of commands only grow.
 type top struct {
-	node   *remote
-	style  terminal.Style
+	page
 	before map[string]figures.Command
 	at     time.Time
 }
 
 func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) error {
-	text, err := t.node.ask("TROUPE", "FIGURES", "1", strconv.FormatInt(now.Unix()-2, 10), "COMMANDS")
+	nodes, err := figuresOf(t.node, now, "COMMANDS")
 	if err != nil {
 		return err
 	}
-	var nodes []figures.Node
-	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
-		return fmt.Errorf("the node speaks of its figures in a way that this program does not know: %w", err)
-	}
-	for i, f := range health.Judge(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli()}) {
-		paint := map[health.Level]func(string) string{health.Warn: t.style.Warn, health.Bad: t.style.Bad}[f.Level]
-		if paint == nil {
-			paint = t.style.Good
-		}
-		fmt.Fprintln(out, paint(f.Say))
-		if i == 0 {
-			fmt.Fprintln(out, terminal.Wrap(f.Why, terminal.Width(out), ""))
-		}
-	}
+	t.verdict(out, st, nodes, now)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	showLoad(w, st, nodes)
 	t.commands(w, nodes, now)

@@ -19,6 +19,8 @@ const (
 	// Members report their loads at different times, seconds apart. So while data is deleted and written anew,
 	// loads seem uneven that are not.
 	slopeTime = 10_000
+	// busyTime is slopeTime for uneven numbers of commands. A short burst would be over before its shards have moved.
+	busyTime = 30_000
 	// voterPatience is how long a voter may be down before another member replaces it.
 	voterPatience = 5000
 	// farewell is how long a learner that has left the cluster stays in the raft group, so that it learns of that.
@@ -161,7 +163,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 func (c *Controller) Rebalance(now int64) {
 	c.changedAt = now - settleTime
 	c.loaded = false
-	c.sloped, c.slopedAt = true, now-slopeTime
+	c.sloped, c.slopedAt = true, now-busyTime
 }
 
 // observe updates since when things are as they are.

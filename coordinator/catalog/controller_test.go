@@ -278,8 +278,8 @@ func TestLoads(t *testing.T) {
 		t.Error("nothing is known")
 	}
 	var l Loads
-	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 50}, {1, 6, 60}, {-1, 1, 1}, {9, 1, 1}})
-	l.Report(s, id("e"), 1, []ShardLoad{{0, 1, 1}})
+	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 50, 0}, {1, 6, 60, 0}, {-1, 1, 1, 0}, {9, 1, 1, 0}})
+	l.Report(s, id("e"), 1, []ShardLoad{{0, 1, 1, 0}})
 	if l.Load(0) != 50 || l.Load(9) != 0 || fmt.Sprint(l.Keys(s, 1)) != "[{0 5} {1 6}]" {
 		t.Errorf("%+v", l)
 	}
@@ -298,7 +298,7 @@ func TestLoads(t *testing.T) {
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 6}]" {
 		t.Errorf("after the last owner was started again: %v", l.Keys(s, 2))
 	}
-	l.Report(s, id("b"), 1, []ShardLoad{{1, 7, 70}})
+	l.Report(s, id("b"), 1, []ShardLoad{{1, 7, 70, 0}})
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 7}]" {
 		t.Errorf("once the new owner has told: %v", l.Keys(s, 2))
 	}
@@ -309,7 +309,7 @@ func TestLoads(t *testing.T) {
 func TestKeysOfShardThatHasMoved(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b")
 	var l Loads
-	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 5}, {1, 6, 6}})
+	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 5, 0}, {1, 6, 6, 0}})
 	l.Report(s, id("b"), 1, nil)
 	for i := range 2 {
 		apply(NewMoveBegin(i, s.Assignment(i).Epoch, id("b")))

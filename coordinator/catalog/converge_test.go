@@ -224,7 +224,7 @@ func (w *clusterWorld) beats() {
 				w.propose(NewLeft(p.m.ID)) // as a node does that is to end
 			}
 			for i := range w.s.Shards() {
-				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{{i, w.weights[i], w.weights[i]}})
+				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{{i, w.weights[i], w.weights[i], 0}})
 			}
 		case m == nil && w.node(p.m.RaftID) != nil && p.m.Leaving:
 			p.gone, p.up = true, false

@@ -111,9 +111,9 @@ func TestArbiter(t *testing.T) {
 	beat("e", 1, 1100, Stranger)
 	beat("a", 2, 1100, Stranger)
 	beat("b", 1, 1200, Ack)
-	loads.Report(s, id("a"), 1, []ShardLoad{{0, 7, 70}, {5, 1, 1}})
-	loads.Report(s, id("a"), 2, []ShardLoad{{0, 8, 70}})
-	loads.Report(s, id("b"), 1, []ShardLoad{{0, 9, 70}})
+	loads.Report(s, id("a"), 1, []ShardLoad{{0, 7, 70, 0}, {5, 1, 1, 0}})
+	loads.Report(s, id("a"), 2, []ShardLoad{{0, 8, 70, 0}})
+	loads.Report(s, id("b"), 1, []ShardLoad{{0, 9, 70, 0}})
 	tick(1100+DownAfter-1, "")
 	down := tick(1100+DownAfter, "down")
 	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter || len(d.GetKeys()) != 1 || d.GetKeys()[0].GetKeys() != 7 {

@@ -16,6 +16,8 @@ type ShardLoad struct {
 	Keys  int64
 	// Load is the memory of its records, in LoadUnits.
 	Load int64
+	// Work is how many commands it has run in a second lately.
+	Work int64
 }
 
 // Loads has the reported sizes of all shards, at the leader. Its zero value is empty. It is no part of the
@@ -52,6 +54,14 @@ func (l *Loads) Load(shard int) int64 {
 		return 0
 	}
 	return l.shards[shard].Load
+}
+
+// work returns how many commands a shard runs in a second, 0 if that is not known.
+func (l *Loads) work(shard int) int64 {
+	if l == nil || shard >= len(l.shards) {
+		return 0
+	}
+	return l.shards[shard].Work
 }
 
 // room tells whether a shard fits into a member's maxmemory, as far as is known.

@@ -25,7 +25,7 @@ func (s *State) moveBegin(e *troupev1.CatalogMoveBegin) Result {
 	case s.ByNumber(p.Owner).State == directory.Down:
 		return refuse(UnfitSource)
 	}
-	p.To, p.MoveID = to.Number, s.applied
+	p.To, p.MoveID, p.Why = to.Number, s.applied, uint8(e.GetWhy())
 	return Result{Changed: true, Move: p.MoveID}
 }
 

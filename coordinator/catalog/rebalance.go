@@ -1,9 +1,9 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/placement"
@@ -48,7 +48,7 @@ func (t *traffic) add(from, to directory.Number) {
 func (c *Controller) begins(s *State, v View) (actions []Action) {
 	shards, under := c.assigned(s, v)
 	quiet := under.total == 0
-	plan := placement.Plan(shards, s.placeable(), leastSlope)
+	plan := planFor(s, shards)
 	c.slope(plan, v.Now)
 	for _, m := range plan {
 		if under.total >= MaxMoves {
@@ -61,21 +61,44 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 		if !c.due(m.Why, s, v, quiet) || under.pairs[[2]directory.Number{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
 			continue
 		}
-		if m.Why == placement.Load {
+		if levels(m) {
 			c.loaded, c.loadedAt = true, v.Now
 		}
 		under.add(m.From, m.To)
 		epoch := s.shards[m.Shard].Epoch
 		c.begun = append(c.begun, begun{m.Shard, epoch, m.To, v.Now})
-		actions = append(actions, Propose{NewMoveBegin(m.Shard, epoch, to.ID),
+		entry := NewMoveBegin(m.Shard, epoch, to.ID)
+		if s.level >= levelOfReasons {
+			entry.GetMoveBegin().Why = uint32(m.Why)
+		}
+		actions = append(actions, Propose{entry,
 			fmt.Sprintf("move shard %d of epoch %d from %d to %d: %s", m.Shard, epoch, m.From, m.To, m.Why)})
 	}
 	return actions
 }
 
+// levelOfReasons is the first level at which the catalog keeps why a shard moves.
+const levelOfReasons = 4
+
+// planFor returns the moves that are worth making. Commands count once numbers and sizes are even.
+func planFor(s *State, shards []placement.Shard) []placement.Move {
+	least := int64(directory.DefaultRebalanceOps)
+	if text, ok := s.Setting("rebalance-min-ops"); ok {
+		least, _ = strconv.ParseInt(text, 10, 64) // CONFIG SET has checked it
+	}
+	members := s.placeable()
+	if plan := placement.Plan(shards, members, leastSlope); len(plan) > 0 || least <= 0 {
+		return plan
+	}
+	return placement.Relief(shards, members, leastSlope, least)
+}
+
+// levels tells whether a move is one for load: for data or for commands.
+func levels(m placement.Move) bool { return m.Why == placement.Load || m.Why == placement.Busy }
+
 // slope updates since when the load has been uneven.
 func (c *Controller) slope(plan []placement.Move, now int64) {
-	is := slices.ContainsFunc(plan, func(m placement.Move) bool { return m.Why == placement.Load })
+	is := slices.ContainsFunc(plan, levels)
 	if is && !c.sloped {
 		c.slopedAt = now
 	}
@@ -89,8 +112,8 @@ func (c *Controller) due(why placement.Reason, s *State, v View, quiet bool) boo
 		return true
 	case placement.Even:
 		return settled
-	case placement.Load:
-		lasting := v.Now-c.slopedAt >= slopeTime
+	case placement.Load, placement.Busy:
+		lasting := v.Now-c.slopedAt >= busyTime || why == placement.Load && v.Now-c.slopedAt >= slopeTime
 		// Moves for load come in pairs, and do not mix with others. Those of one round begin at the same time.
 		return settled && quiet && lasting && (!c.loaded || c.loadedAt == v.Now || v.Now-c.loadedAt >= loadTime)
 	}
@@ -103,7 +126,7 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 	shards, under := make([]placement.Shard, len(s.shards)), &traffic{pairs: map[[2]directory.Number]bool{}}
 	for i := range s.shards {
 		p := &s.shards[i]
-		shards[i] = placement.Shard{Owner: p.Owner, Load: v.Loads.Load(i)}
+		shards[i] = placement.Shard{Owner: p.Owner, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
 		if p.Home != 0 { // it goes back without a move
 			shards[i].Owner, shards[i].Pinned = p.Home, true
 		}
@@ -126,15 +149,8 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 	return shards, under
 }
 
-// Plan returns the moves that would make the numbers of shards even now.
-func (s *State) Plan() []placement.Move {
-	shards := make([]placement.Shard, len(s.shards))
-	for i := range s.shards {
-		p := &s.shards[i]
-		shards[i] = placement.Shard{Owner: cmp.Or(p.Home, p.Owner), Pinned: p.Home != 0}
-		if p.To != 0 {
-			shards[i].Owner = p.To
-		}
-	}
-	return placement.Plan(shards, s.placeable(), 0)
+// Plan returns the moves that a rebalance would make beyond those under way. loads may be nil.
+func (s *State) Plan(loads *Loads) []placement.Move {
+	shards, _ := new(Controller).assigned(s, View{Loads: loads})
+	return planFor(s, shards)
 }

@@ -25,7 +25,7 @@ func uneven(t *testing.T) *slopes {
 // report lets the owners tell, in MiB.
 func (r *slopes) report(of ...int64) {
 	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Owner).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit}})
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Owner).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
 	}
 }
 
@@ -119,4 +119,28 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 	r.report(1, 1, 33, 34)
 	r.at(2*loadTime, "")
 	r.at(2*loadTime+slopeTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
+}
+
+// work lets the owners tell of shards of one size that run so many thousand commands a second.
+func (r *slopes) work(of ...int64) {
+	for i, n := range of {
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Owner).ID, 1, []ShardLoad{{Shard: i, Load: 500, Work: 1000 * n}})
+	}
+}
+
+func TestMovesForCommands(t *testing.T) {
+	r := uneven(t)
+	r.work(1, 1, 50, 50)
+	r.quiet(0, busyTime)
+	r.at(busyTime, "move shard 2 of epoch 1 from 1 to 2: busy; move shard 0 of epoch 2 from 2 to 1: busy")
+
+	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} { // one hot shard; little to do; nearly even
+		r = uneven(t)
+		r.work(work...)
+		r.quiet(0, 2*loadTime)
+	}
+	r = uneven(t)
+	r.apply(NewSettings("rebalance-min-ops", "0"))
+	r.work(1, 1, 50, 50)
+	r.quiet(0, 2*loadTime)
 }

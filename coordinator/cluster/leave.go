@@ -292,7 +292,8 @@ func (c *Cluster) memberID(n directory.Number) (id string, err error) {
 // Rebalance makes the leader spread the shards at once, without the pause after a change of members. It returns
 // how many moves that takes now.
 func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
-	c.store.with(func(s *catalog.State) { moves = len(s.Plan()) })
+	r, _ := c.Report(ctx) // a leader that does not answer is noticed below
+	moves = len(r.Plan)
 	if c.raft().Status().IsLeader {
 		c.asked.Store(true)
 		return moves, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // Kinds of control messages.
@@ -88,6 +89,10 @@ func (d *decoder) below(limit int) int {
 	return int(v)
 }
 
+func (d *decoder) member() directory.Number {
+	return directory.Number(d.below(directory.MaxMembers + 1))
+}
+
 func (d *decoder) text(limit int) string {
 	n := d.below(limit + 1)
 	if d.bad || n > len(d.b) {
@@ -123,7 +128,11 @@ func (h *heartbeat) encode() []byte {
 		b = binary.AppendUvarint(b, uint64(max(0, l.Keys)))
 		b = binary.AppendUvarint(b, uint64(max(0, l.Load)))
 	}
-	return binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.level))
+	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.level))
+	for _, l := range h.loads {
+		b = binary.AppendUvarint(b, uint64(max(0, l.Work)))
+	}
+	return b
 }
 
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
@@ -135,6 +144,11 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	h.moves = d.moves()
 	if !d.bad && len(d.b) > 0 { // else its version is of level 0
 		h.level = uint32(d.below(1 << 16))
+	}
+	if len(d.b) > 0 { // else its version does not count commands
+		for i := range h.loads {
+			h.loads[i].Work = d.number()
+		}
 	}
 	return h, d.end()
 }
@@ -196,7 +210,7 @@ func encodeResult(r catalog.Result) []byte {
 func parseResult(b []byte) (catalog.Result, error) {
 	d := decoder{b: b}
 	r := catalog.Result{
-		Epoch: d.uint(), Refused: catalog.Refusal(d.below(1 << 8)), Number: directory.Number(d.below(directory.MaxMembers + 1)),
+		Epoch: d.uint(), Refused: catalog.Refusal(d.below(1 << 8)), Number: d.member(),
 		Move: d.uint(),
 	}
 	return r, d.end()
@@ -213,17 +227,28 @@ func (r *Report) encode() []byte {
 	for _, k := range r.Keys {
 		b = binary.AppendUvarint(b, uint64(max(Unknown, k)+1))
 	}
-	return appendMoves(b, r.Moves)
+	b = binary.AppendUvarint(appendMoves(b, r.Moves), uint64(len(r.Plan)))
+	for _, m := range r.Plan {
+		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Why)} {
+			b = binary.AppendUvarint(b, v)
+		}
+	}
+	return b
 }
 
 func parseReport(b []byte) (r Report, err error) {
 	d := decoder{b: b}
 	for range d.below(directory.MaxMembers + 1) {
-		r.Heard = append(r.Heard, Heard{directory.Number(d.below(directory.MaxMembers + 1)), d.number()})
+		r.Heard = append(r.Heard, Heard{d.member(), d.number()})
 	}
 	for range d.below(catalog.MaxShards + 1) {
 		r.Keys = append(r.Keys, d.number()-1)
 	}
-	r.Moves = d.moves()
+	if r.Moves = d.moves(); len(d.b) == 0 { // its version tells of no plan
+		return r, d.end()
+	}
+	for range d.below(catalog.MaxShards + 1) {
+		r.Plan = append(r.Plan, placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(), Why: placement.Reason(d.below(1 << 8))})
+	}
 	return r, d.end()
 }

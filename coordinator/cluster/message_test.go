@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/placement"
 	"pgregory.net/rapid"
 )
 
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
-	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7}, {Shard: 1023, Keys: 1 << 40}}, moves, 3}
+	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, Work: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -22,7 +23,7 @@ func TestMessages(t *testing.T) {
 	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
 		t.Errorf("%+v, %v", got, err)
 	}
-	p := Report{[]Heard{{1, 0}, {1023, 1 << 30}}, []int64{Unknown, 0, 1 << 40}, moves}
+	p := Report{[]Heard{{1, 0}, {1023, 1 << 30}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Why: placement.Busy}}}
 	if got, err := parseReport(p.encode()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -43,15 +44,15 @@ func TestBadMessages(t *testing.T) {
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
 	h := heartbeat{300, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300}
-	p := Report{[]Heard{{1, 300}}, []int64{1, 300}, move}
+	p := Report{[]Heard{{1, 300}}, []int64{1, 300}, move, nil}
 	whole := map[string][]byte{
 		"heartbeat": h.encode(), "answer": (&beatAck{300, catalog.Ack, 7}).encode(), "report": p.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),
 	}
 	for name, parse := range parsers {
 		for n := range whole[name] {
-			if name == "heartbeat" && n == len(whole[name])-2 {
-				continue // of a version before levels
+			if less := len(whole[name]) - n; name == "heartbeat" && (less == 1 || less == 3) || name == "report" && less == 1 {
+				continue // of an earlier version
 			}
 			if parse(whole[name][:n]) == nil {
 				t.Errorf("%s: the first %d bytes of %d were taken", name, n, len(whole[name]))

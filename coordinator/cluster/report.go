@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // Unknown stands for a number in a Report that is not known.
@@ -23,6 +24,7 @@ type Report struct {
 	Heard []Heard // by member, without those that this leader has not heard
 	Keys  []int64 // by shard, Unknown: not reported
 	Moves []Move
+	Plan  []placement.Move // what a rebalance would move beyond that
 }
 
 // Heard is how long ago, in milliseconds, a member's last heartbeat came.
@@ -108,7 +110,7 @@ func (c *Cluster) told() (r Report) {
 	c.store.with(func(s *catalog.State) {
 		c.reports.Lock()
 		defer c.reports.Unlock()
-		r.Keys = slices.Repeat([]int64{Unknown}, s.Shards())
+		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&c.reports.loads)
 		for _, m := range s.Members() {
 			for _, k := range c.reports.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys

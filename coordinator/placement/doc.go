@@ -9,6 +9,7 @@
 //  4. If the division leaves a remainder, those shards are spread over zones in proportion to their members.
 //  5. If loads still differ by more than LoadSlack, and by enough to be worth a move, members exchange shards, which
 //     keeps the numbers even.
+//  6. If a member runs many more commands than another, they exchange shards too (Relief), unless that spoils aim 5.
 //
 // A member that is down keeps its shards, as it has the only copy of their data.
 package placement

@@ -24,8 +24,10 @@ type Member struct {
 // Shard describes a shard. One that is moving counts as its target's.
 type Shard struct {
 	Owner directory.Number // no member's number: nobody has it
-	// Load is in any unit: keys, bytes or commands. 0: not known.
+	// Load is its size, in any unit. 0: not known.
 	Load int64
+	// Work is how many commands it runs in a second.
+	Work int64
 	// Pinned: it is moving already, and must not be moved again.
 	Pinned bool
 }
@@ -38,12 +40,19 @@ const (
 	Orphan   Reason = iota // nobody has it
 	Evacuate               // its owner is leaving
 	Even                   // its owner has too many
-	Load                   // its owner has too much to do
+	Load                   // its owner has too much data
+	Busy                   // its owner runs too many commands
 )
 
-var reasonNames = [...]string{"orphan", "evacuate", "even", "load"}
+var reasonNames = [...]string{"orphan", "evacuate", "even", "load", "busy"}
 
-func (r Reason) String() string { return reasonNames[r] }
+// String returns the reason's name, which programs see. It is empty for a reason of a later version.
+func (r Reason) String() string {
+	if int(r) >= len(reasonNames) {
+		return ""
+	}
+	return reasonNames[r]
+}
 
 // Move gives a shard to another member.
 type Move struct {
@@ -58,6 +67,7 @@ type node struct {
 	zone   *zone
 	shards []int
 	load   int64
+	work   int64 // only Relief counts it
 	quota  int
 }
 
@@ -76,11 +86,7 @@ type planner struct {
 // are none if no member is up. least is by how much the loads of two members must differ at least for a move, in the
 // unit of the shards' loads.
 func Plan(shards []Shard, members []Member, least int64) []Move {
-	p := &planner{shards: slices.Clone(shards), moved: map[int]int{}}
-	for i := range p.shards {
-		p.shards[i].Load = min(max(p.shards[i].Load, 0), maxLoad)
-	}
-	p.admit(members)
+	p := newPlanner(shards, members)
 	if len(p.nodes) == 0 {
 		return nil
 	}
@@ -94,6 +100,16 @@ func Plan(shards []Shard, members []Member, least int64) []Move {
 	p.moves = slices.DeleteFunc(p.moves, func(m Move) bool { return m.From == m.To })
 	slices.SortStableFunc(p.moves, func(a, b Move) int { return cmp.Compare(a.Why, b.Why) })
 	return p.moves
+}
+
+func newPlanner(shards []Shard, members []Member) *planner {
+	p := &planner{shards: slices.Clone(shards), moved: map[int]int{}}
+	for i := range p.shards {
+		s := &p.shards[i]
+		s.Load, s.Work = min(max(s.Load, 0), maxLoad), min(max(s.Work, 0), maxLoad)
+	}
+	p.admit(members)
+	return p
 }
 
 // admit makes the nodes.

@@ -163,9 +163,10 @@ var troupeStatusRow = command.Row{
 var troupeHelpLines = []string{
 	"DRAIN <node>",
 	"    Makes a node hand its shards over to the others. It can be stopped then.",
-	"FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES]",
+	"FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
 	"    What each node has done since then, for each second, 10 or 60 seconds, as JSON; how often each",
 	"    command was called since the node started; the lines of its log since then; which names take the memory.",
+	"    Hot keys are those since then, or up to UNTIL; they are kept for 10 minutes.",
 	"FORGET <node> [YES]",
 	"    Removes a node that is down. If keys are lost with it, YES says that this is meant.",
 	"IMPORT LOOK <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",

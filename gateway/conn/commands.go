@@ -12,7 +12,7 @@ import (
 )
 
 // Commands are the commands of this package.
-var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, troupeCommands, laterCommands, []session.Command{
+var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, hotkeysCommands, troupeCommands, laterCommands, []session.Command{
 	{Row: &authRow, Run: auth},
 	{Row: &bgrewriteaofRow, Run: bgrewriteaof},
 	{Row: &bgsaveRow, Run: bgsave},

@@ -2,8 +2,10 @@ package conn
 
 import (
 	"strings"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard"
 )
 
 // OwnInfo returns all fields of INFO about what this node has itself: as at its port of a Redis Cluster. It asks no other
@@ -12,7 +14,7 @@ func OwnInfo(srv *session.Server) map[string]string {
 	w := report{srv: srv, port: &srv.Ports.Slots, log: srv.Env.Log, out: make([]byte, 0, usualReport)}
 	d := srv.Env.Where.Load()
 	for i, h := range srv.Env.Shards {
-		if d.Mine(i) && h.Mailbox.TryAcquireSpin() {
+		if d.Mine(i) && acquire(h) {
 			w.own.AddEngine(h.Engine)
 			h.Mailbox.Release()
 		}
@@ -26,4 +28,17 @@ func OwnInfo(srv *session.Server) map[string]string {
 		}
 	}
 	return fields
+}
+
+// shardWait is how long OwnInfo waits for a busy shard. Counters fall if one is left out, which Prometheus takes for a restart.
+const shardWait = 500 * time.Millisecond
+
+// acquire takes the ownership of a shard, if that is possible within shardWait.
+func acquire(h *shard.Handle) bool {
+	for end := time.Now().Add(shardWait); !h.Mailbox.TryAcquireSpin(); time.Sleep(100 * time.Microsecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
 }

@@ -3,6 +3,7 @@ package conn
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"os"
 	"runtime"
 	"strconv"
@@ -36,13 +37,14 @@ var troupeFiguresRow = command.Row{
 		{Name: "commands", Type: command.ArgPureToken, Token: "COMMANDS", Optional: true},
 		{Name: "log", Type: command.ArgPureToken, Token: "LOG", Optional: true},
 		{Name: "names", Type: command.ArgPureToken, Token: "NAMES", Optional: true},
+		{Name: "until", Type: command.ArgUnixTime, Token: "UNTIL", Optional: true},
 	},
 }
 
 // troupeFigures asks all nodes. One that does not answer is missing in the reply.
 func troupeFigures(s *session.Session, r *session.LocalCall) {
-	if _, _, ok := figuresOf(r.Args); !ok {
-		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES]")
+	if _, ok := figuresOf(r.Args); !ok {
+		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
 		return
 	}
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
@@ -72,56 +74,93 @@ func troupeFiguresHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Bulk(text)
 }
 
-// figuresOf returns what TROUPE FIGURES asks for: an index of figures.Spans, and a Unix time.
-func figuresOf(args [][]byte) (resolution int, since int64, ok bool) {
-	for _, word := range args[4:] {
-		if w := strings.ToLower(string(word)); w != "commands" && w != "log" && w != "names" {
-			return 0, 0, false
+// wantedFigures is what TROUPE FIGURES asks for.
+type wantedFigures struct {
+	resolution           int   // an index of figures.Spans
+	since, until         int64 // Unix times; until is of hot keys
+	commands, log, names bool
+}
+
+func figuresOf(args [][]byte) (w wantedFigures, ok bool) {
+	w.since, ok = num.ParseInt(args[3])
+	w.until = math.MaxInt64
+	for i := 4; ok && i < len(args); i++ {
+		switch word := strings.ToLower(string(args[i])); {
+		case word == "commands":
+			w.commands = true
+		case word == "log":
+			w.log = true
+		case word == "names":
+			w.names = true
+		case word == "until" && i+1 < len(args):
+			i++
+			w.until, ok = num.ParseInt(args[i])
+		default:
+			ok = false
 		}
 	}
-	step, ok := num.ParseInt(args[2])
-	since, timed := num.ParseInt(args[3])
+	step, _ := num.ParseInt(args[2]) // 0 is no step
 	for i := range figures.Spans {
 		if figures.Spans[i].Step == step {
-			return i, since, ok && timed
+			w.resolution = i
+			return w, ok
 		}
 	}
-	return 0, 0, false
+	return w, false
 }
 
 // Figures returns what this node tells of itself, to TROUPE FIGURES with these words.
 func Figures(srv *session.Server, args [][]byte) *figures.Node {
-	resolution, since, _ := figuresOf(args)
-	d := srv.Env.Where.Load()
+	w, _ := figuresOf(args)
+	d, saves := srv.Env.Where.Load(), srv.Saves.Status()
 	n := &figures.Node{
 		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, Console: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), Limit: ownLimit(srv), Machine: process.SystemBytes(), Waiting: srv.Stats.Blocked.Load(), Shards: []figures.Shard{},
-		Past: srv.Samples.History.Since(resolution, since), Hot: srv.Calls.Hot.List(),
+		Past: srv.Samples.History.Since(w.resolution, w.since),
 	}
-	for _, word := range args[4:] {
-		switch strings.ToLower(string(word)) {
-		case "log":
-			n.Log = srv.Samples.Said.Since(since * 1000)
-		case "names":
-			found := srv.Samples.Names.Survey(srv)
-			n.Names = &found
-		default:
-			n.Commands = commandFigures(srv)
-		}
+	if w.log {
+		n.Log = srv.Samples.Said.Since(w.since * 1000)
+	}
+	if srv.Loading() != "" { // it has neither shards nor a cluster yet
+		return n
+	}
+	n.Vitals, n.Jobs = vitals(srv, &saves), jobs(srv, &saves)
+	n.Hot, n.Vitals.Hot = srv.Calls.Hot.Between(w.since, w.until)
+	if w.names {
+		found := srv.Samples.Names.Survey(srv)
+		n.Names = &found
+	}
+	if w.commands {
+		n.Commands = commandFigures(srv)
 	}
 	for i, h := range srv.Env.Shards {
-		if !d.Mine(i) {
-			continue
+		if d.Mine(i) {
+			n.Shards = append(n.Shards, figures.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load(), Rate: int64(srv.Samples.Work.Of(i))})
 		}
-		s := figures.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load()}
-		if h.Mailbox.TryAcquireSpin() {
-			hits, misses := h.Engine.KS.Lookups()
-			s.Work = hits + misses + h.Engine.Changes
-			h.Mailbox.Release()
-		}
-		n.Shards = append(n.Shards, s)
 	}
 	return n
+}
+
+func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
+	limits, s := srv.Limits.Load(), &srv.Samples
+	_, unsent := s.Buffers()
+	return figures.Vitals{
+		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
+		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
+		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
+		CertEnds: s.CertEnds.Load(), Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
+	}
+}
+
+// jobs returns what the node is doing that takes long, except moves: the catalog knows of those.
+func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
+	if c := copying(srv); c.Unsent > 0 {
+		all = append(all, figures.Job{What: "Copy its shards", Why: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+	}
+	if !saves.Began.IsZero() {
+		all = append(all, figures.Job{What: "Save all keys", Why: "A save point is due, or somebody has asked for it", Unit: "keys", Done: saves.Done, Left: figures.OtherKeys})
+	}
+	return all
 }
 
 func commandFigures(srv *session.Server) (list []figures.Command) {

@@ -3,8 +3,12 @@ package console
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"log/slog"
+	"maps"
 	"net/http"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/health"
@@ -26,30 +30,52 @@ type alert struct {
 	Cluster string `json:"cluster"`
 	State   string `json:"state"` // begins, ended
 	At      int64  `json:"at"`    // Unix milliseconds
+	Text    string `json:"text"`  // all in one line, which is what chats such as Slack and Mattermost show
 	health.Finding
 }
 
 // alerts remembers what was found.
 type alerts struct {
+	mu    sync.Mutex
 	since map[string]time.Time
 	told  map[string]health.Finding
 }
 
-// see compares what is found with what was, and returns the news.
-func (a *alerts) see(found []health.Finding, now time.Time) (news []alert) {
+// idle tells whether nothing was found at the last look.
+func (a *alerts) idle() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.since) == 0
+}
+
+// raised returns the alerts that have begun, have not ended, and are not silenced.
+func (a *alerts) raised() []health.Finding {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Values(a.told)), func(f health.Finding) bool { return f.Level == health.Silenced })
+}
+
+// see compares what is found with what was, and returns the news. Without raises no alert begins.
+func (a *alerts) see(found []health.Finding, now time.Time, raises bool) (news []alert) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if a.since == nil {
 		a.since, a.told = map[string]time.Time{}, map[string]health.Finding{}
 	}
 	there := map[string]bool{}
 	for _, f := range found {
-		if f.Level != health.Warn && f.Level != health.Bad {
+		if _, told := a.told[f.Name]; told {
+			a.told[f.Name], there[f.Name] = f, true
+			continue
+		}
+		if !raises || f.Level != health.Warn && f.Level != health.Bad {
 			continue
 		}
 		there[f.Name] = true
 		if a.since[f.Name].IsZero() {
 			a.since[f.Name] = now
 		}
-		if _, told := a.told[f.Name]; !told && (f.Level == health.Bad || now.Sub(a.since[f.Name]) >= lasting) {
+		if f.Level == health.Bad || now.Sub(a.since[f.Name]) >= lasting {
 			a.told[f.Name] = f
 			news = append(news, alert{State: "begins", At: now.UnixMilli(), Finding: f})
 		}
@@ -71,8 +97,10 @@ func (a *alerts) see(found []health.Finding, now time.Time) (news []alert) {
 func tell(news []alert, cluster, webhook string, log *slog.Logger) {
 	for _, n := range news {
 		if n.Cluster = cluster; n.State == "ended" {
+			n.Text = cluster + ": this is over: " + n.Say
 			log.Warn("this is over: "+n.Say, "alert", n.Name)
 		} else {
+			n.Text = cluster + ": " + n.Say + " " + n.Why
 			log.Warn(n.Say, "alert", n.Name, "why", n.Why, "cure", n.Cure)
 		}
 		if webhook != "" {
@@ -98,5 +126,6 @@ func post(webhook string, n alert, log *slog.Logger) {
 	if r != nil {
 		status = r.StatusCode
 	}
-	log.Warn("alert-webhook did not take an alert", "url", webhook, "error", err, "status", status)
+	// The address is left out, as it often has a secret in it.
+	log.Warn("alert-webhook did not take an alert", "error", errors.Unwrap(err), "status", status)
 }

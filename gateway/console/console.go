@@ -16,9 +16,11 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/metrics"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/settings"
 )
 
 // DefaultPort is that of redis_exporter, so that scrape jobs stay as they are.
@@ -38,11 +40,14 @@ const (
 // Config is what a console is started with.
 type Config struct {
 	Bind      string
-	Port      int
+	Port      int  // 0: there is no page, only alerts
 	PortGiven bool // never take another
 	Server    *session.Server
 	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
 	Log       *slog.Logger
+	Dir       string                        // of the node's log, "": it has none
+	CertEnds  func() time.Time              // nil: the node has no certificate
+	Announce  func(channel, message string) // to this node's subscribers
 }
 
 // Console is the running server of a node's page.
@@ -57,19 +62,25 @@ type Console struct {
 
 // Start serves the page until Stop. Its port is taken when Start returns.
 func Start(cfg Config) (*Console, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel}
+	go c.watcher.run(ctx)
+	if cfg.Port == 0 {
+		return c, nil
+	}
 	l, err := listen(&cfg)
 	if err != nil {
+		c.Stop()
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	c := &Console{cfg: cfg, at: l.Addr().(*net.TCPAddr), watcher: newWatcher(cfg.Server, cfg.Log), cancel: cancel}
+	c.at = l.Addr().(*net.TCPAddr)
+	cfg.Server.Ports.Console.Store(int32(c.at.Port))
 	c.guard.srv = cfg.Server
 	c.http = http.Server{
 		Handler: c.routes(), ReadHeaderTimeout: headerWait, IdleTimeout: idleWait, MaxHeaderBytes: maxHeaderSize,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
-	go c.watcher.run(ctx)
 	go func() {
 		if err := c.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			cfg.Log.Error("the console has ended", "error", err)
@@ -96,7 +107,7 @@ func listen(cfg *Config) (l net.Listener, err error) {
 	return nil, fmt.Errorf("--console-port %d: %w: give another one, or 0 for none", cfg.Port, err)
 }
 
-// Addr returns where the page is.
+// Addr returns where the page is, nil: there is none.
 func (c *Console) Addr() *net.TCPAddr { return c.at }
 
 // Stop ends it, before what it looks at ends.
@@ -110,8 +121,8 @@ func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.ready)
-	mux.Handle("GET /metrics", metrics.Handler(c.cfg.Server))
-	mux.Handle("GET /scrape", metrics.Handler(c.cfg.Server)) // where scrape jobs name a target, it is this node
+	mux.Handle("GET /metrics", metrics.Handler(c.cfg.Server, c.watcher.alerts.raised))
+	mux.Handle("GET /scrape", metrics.Handler(c.cfg.Server, c.watcher.alerts.raised)) // where scrape jobs name a target, it is this node
 	mux.HandleFunc("POST /login", c.login)
 	mux.Handle("GET /live", c.guard.watchers(c.live))
 	mux.Handle("GET /view", c.guard.watchers(c.view))
@@ -119,6 +130,8 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /commands", c.guard.watchers(c.commands))
 	mux.Handle("GET /log", c.guard.only(c.log))
 	mux.Handle("GET /names", c.guard.watchers(c.names))
+	mux.Handle("GET /hot", c.guard.watchers(c.hot))
+	mux.Handle("GET /settings", c.guard.watchers(func(w http.ResponseWriter, _ *http.Request) { answer(w, settings.Describe()) }))
 	mux.Handle("POST /run", c.guard.watchers(c.run))
 	mux.Handle("GET /", page())
 	return c.guard.outer(c.watcher.isPage, mux)
@@ -225,6 +238,17 @@ func (c *Console) commands(w http.ResponseWriter, r *http.Request) {
 	}{time.Now().UnixMilli(), all})
 }
 
+// hot sends the keys that took most time between two Unix times: ?from=…&to=…
+func (c *Console) hot(w http.ResponseWriter, r *http.Request) {
+	from, errFrom := strconv.ParseInt(r.URL.Query().Get("from"), 10, 64)
+	to, errTo := strconv.ParseInt(r.URL.Query().Get("to"), 10, 64)
+	if errFrom != nil || errTo != nil {
+		http.Error(w, "from and to are Unix times in seconds", http.StatusBadRequest)
+		return
+	}
+	answer(w, readableKeys(userOf(r), health.Hot(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
+}
+
 // names sends which names take the memory of all nodes, as far as that is known.
 func (c *Console) names(w http.ResponseWriter, r *http.Request) {
 	var all figures.Patterns
@@ -237,11 +261,15 @@ func (c *Console) names(w http.ResponseWriter, r *http.Request) {
 		sum.Seen += n.Names.Seen
 		sum.Of += n.Names.Of
 		all.Merge(n.Names.Patterns)
+		for _, k := range n.Names.Largest {
+			sum.Largest.Add([]byte(k.Name), k.Bytes)
+		}
 	}
 	if !whole {
 		sum.At = 0
 	}
 	sum.Patterns = readable(userOf(r), all.List(), func(p figures.Pattern) string { return p.Name })
+	sum.Largest = readable(userOf(r), sum.Largest, func(k figures.Big) string { return k.Name })
 	answer(w, sum)
 }
 

@@ -2,7 +2,7 @@ package console
 
 import (
 	"bytes"
-	"compress/gzip"
+	"cmp"
 	"encoding/json"
 	"io/fs"
 	"log/slog"
@@ -31,15 +31,7 @@ func TestPageIsSmall(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		var small bytes.Buffer
-		z := gzip.NewWriter(&small)
-		if _, err := z.Write(text); err != nil {
-			return err
-		}
-		if err := z.Close(); err != nil {
-			return err
-		}
-		all += small.Len()
+		all += cmp.Or(len(compressed()[strings.TrimPrefix(path, "page")]), len(text))
 		if n := bytes.Count(text, []byte("\n")); n > maxModule && !strings.Contains(path, "/lib/") {
 			t.Errorf("%s has %d lines", path, n)
 		}
@@ -100,7 +92,7 @@ func TestAlerts(t *testing.T) {
 		{[]health.Finding{slow}, ""},
 		{nil, "ended slow"},
 	} {
-		news := a.see(step.found, now.Add(time.Duration(i)*lasting/2))
+		news := a.see(step.found, now.Add(time.Duration(i)*lasting/2), true)
 		tell(news, "shop", hook.URL, slog.New(slog.DiscardHandler))
 		if step.want == "" {
 			if len(news) > 0 {

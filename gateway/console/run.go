@@ -32,6 +32,7 @@ type order struct {
 
 	user   *acl.User
 	remote string // the browser's address
+	change string // the command as the log shows it, "": it changes nothing
 }
 
 // outcome is what came of it.
@@ -50,6 +51,9 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := c.carryOut(&o)
+	if o.change != "" && !out.Failed {
+		c.cfg.Log.Warn("somebody has changed something on the page", "command", o.change, "from", r.RemoteAddr, "user", o.user.Name)
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(out) // who asked may have gone
 }
@@ -73,6 +77,7 @@ func (c *Console) carryOut(o *order) outcome {
 		return outcome{}
 	}
 	info, why := c.cfg.Server.Table.Resolve(args)
+	o.change = forLog(info, args)
 	switch {
 	case info == nil:
 		return failed(string(why))
@@ -97,6 +102,17 @@ var harmless = map[string]bool{
 func changes(info *command.Info) bool {
 	const may = command.Write | command.Admin | command.NoScript | command.MayReplicate | command.Debugging
 	return info.Flags&may != 0 && !harmless[info.FullName]
+}
+
+// forLog returns what the log says of a command that changes something, else "". Values are no matter for a log.
+func forLog(info *command.Info, args [][]byte) string {
+	if info == nil || !changes(info) {
+		return ""
+	}
+	if info.Flags&command.Admin == 0 && len(args) > 2 {
+		return session.LogLine(info, args[:2]) + " …"
+	}
+	return session.LogLine(info, args)
 }
 
 // flush deletes all keys only if the cluster's name is there as the last word: nobody types that by accident.

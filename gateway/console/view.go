@@ -15,19 +15,21 @@ import (
 
 // view is what the page shows of the cluster. A new one is sent each second.
 type view struct {
-	At       int64            `json:"at"`       // of the node that answers, Unix milliseconds
-	Self     string           `json:"self"`     // its name
-	Cluster  string           `json:"cluster"`  // "": it has no name
-	Findings []health.Finding `json:"findings"` // the worst first; there is always one
-	Stop     [2]string        `json:"stop"`     // whether a node may be switched off, and why
-	Nodes    []node           `json:"nodes"`
-	Shards   []shard          `json:"shards"` // by number
-	Second   second           `json:"second"` // of all nodes together
-	Work     []work           `json:"work"`
-	Events   []health.Event   `json:"events"` // the latest first
-	Hot      []figures.Key    `json:"hot"`    // the keys that take most time
-	Copies   int              `json:"copies"` // how many nodes are to have each key
-	Limit    int64            `json:"limit"`  // bytes of memory that all nodes together may use
+	At       int64                 `json:"at"`       // of the node that answers, Unix milliseconds
+	Self     string                `json:"self"`     // its name
+	Cluster  string                `json:"cluster"`  // "": it has no name
+	Findings []health.Finding      `json:"findings"` // the worst first; there is always one
+	Stop     [2]string             `json:"stop"`     // whether a node may be switched off, and why
+	Nodes    []node                `json:"nodes"`
+	Shards   []shard               `json:"shards"` // by number
+	Second   second                `json:"second"` // of all nodes together
+	Work     []work                `json:"work"`
+	Events   []health.Event        `json:"events"`  // the latest first
+	Hot      []figures.Key         `json:"hot"`     // the keys that take most time
+	Planned  []session.PlannedMove `json:"planned"` // what a rebalance would move; the reasons are in words
+	Usual    *figures.Usual        `json:"usual"`   // nil: it is not known of all nodes yet
+	Copies   int                   `json:"copies"`  // how many nodes are to have each key
+	Limit    int64                 `json:"limit"`   // bytes of memory that all nodes together may use
 }
 
 // node is one node: what the catalog says of it, and what it says itself.
@@ -65,7 +67,7 @@ type shard struct {
 	To    directory.Number `json:"to,omitempty"` // where it moves
 	Keys  int64            `json:"keys"`
 	Bytes int64            `json:"bytes"`
-	Work  float64          `json:"work"` // keys looked up and changed, a second
+	Work  int64            `json:"work"` // commands a second
 }
 
 // second is what was measured in one, as figures.Values has it. Durations are in milliseconds.
@@ -88,9 +90,9 @@ type second struct {
 type work struct {
 	What string  `json:"what"`
 	Why  string  `json:"why"`
-	Part float64 `json:"part"` // from 0 to 1, -1: not known
+	Part float64 `json:"part"` // from 0 to 1
 	Says string  `json:"says"` // how far it is
-	Left int64   `json:"left"` // seconds, -1: not known
+	Left float64 `json:"left"` // seconds, -1: not known
 }
 
 func secondOf(m *figures.Moment) second {
@@ -109,7 +111,7 @@ func secondOf(m *figures.Moment) second {
 func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 	v := &view{
 		At: now.UnixMilli(), Cluster: st.Name, Copies: st.Copies, Events: w.journal.Latest(),
-		Shards: make([]shard, len(st.Shards)), Work: workOf(st, now.UnixMilli()),
+		Shards: make([]shard, len(st.Shards)), Planned: plannedOf(st),
 	}
 	c := health.Cluster{Status: st, Now: v.At}
 	var all figures.Moment
@@ -137,7 +139,7 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 			}
 			for _, s := range t.node.Shards {
 				if s.Shard < len(v.Shards) && st.Shards[s.Shard].Owner == n.Number {
-					v.Shards[s.Shard] = shard{Keys: s.Keys, Bytes: s.Bytes, Work: t.rate(s.Shard)}
+					v.Shards[s.Shard] = shard{Keys: s.Keys, Bytes: s.Bytes, Work: s.Rate}
 				}
 			}
 		}
@@ -153,9 +155,33 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 		s := &v.Shards[i]
 		s.Owner, s.Up, s.To = st.Shards[i].Owner, st.Shards[i].Up, st.Shards[i].To
 	}
+	v.Usual = usualOf(c.Nodes)
+	v.Work, c.Stalled = w.work.look(jobsOf(st, c.Nodes), now)
 	v.Stop[0], v.Stop[1] = health.MayStop(&c)
 	v.Second, v.Findings, v.Hot = secondOf(&all), health.Judge(&c), health.Hot(c.Nodes)
 	return v
+}
+
+func plannedOf(st *session.ClusterStatus) []session.PlannedMove {
+	moves := slices.Clone(st.Planned)
+	for i := range moves {
+		moves[i].Why = health.Reason(moves[i].Why)
+	}
+	return moves
+}
+
+func usualOf(nodes []figures.Node) *figures.Usual {
+	if len(nodes) == 0 {
+		return nil
+	}
+	sum := &figures.Usual{Daily: true}
+	for i := range nodes {
+		if nodes[i].Vitals.Usual == nil {
+			return nil
+		}
+		sum.Add(nodes[i].Vitals.Usual)
+	}
+	return sum
 }
 
 func nodeOf(st *session.ClusterStatus, m *session.NodeStatus) node {

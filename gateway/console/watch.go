@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,78 +24,121 @@ const (
 	statusWait = 300 * time.Millisecond
 	// lookBack is how many seconds each node is asked for: an answer may be late.
 	lookBack = 4
+	// glances is how often in a second the watcher looks at what this node knows by itself.
+	glances = 5
 )
 
-// watcher asks all nodes how they are, each second, as long as somebody watches.
+// watcher asks all nodes how they are: each second as long as somebody watches, and now and then for alerts.
 type watcher struct {
+	cfg     *Config
 	srv     *session.Server
-	log     *slog.Logger
 	ask     *command.Info
 	journal health.Journal
+	alerts  alerts
 	done    chan struct{} // closed when run has ended
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
 	told    map[directory.Number]*told
 	asked   map[directory.Number]bool // those whose answers are awaited
-	met     uint64                    // the catalog's epoch at which the others were asked where their pages are
+	work    progress
 }
 
-// told is what a node said last, and what it had said before that.
+// told is what a node said last.
 type told struct {
-	at     time.Time
-	node   *figures.Node
-	before map[int]uint64 // the work of its shards
-	since  int64          // milliseconds between the two, by its clock
+	at      time.Time
+	node    *figures.Node
+	process directory.Process
 }
 
-// rate returns what a shard did in a second.
-func (t *told) rate(shard int) float64 {
-	for _, s := range t.node.Shards {
-		if before, ok := t.before[shard]; ok && s.Shard == shard && s.Work > before && t.since > 0 {
-			return float64(s.Work-before) * 1000 / float64(t.since)
-		}
-	}
-	return 0
-}
-
-func newWatcher(srv *session.Server, log *slog.Logger) *watcher {
+func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		srv: srv, log: log, done: make(chan struct{}), ask: srv.Table.Named([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
+		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), ask: cfg.Server.Table.Named([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
 		told: map[directory.Number]*told{}, asked: map[directory.Number]bool{},
 	}
 }
 
-// run looks once a second until ctx ends.
+// run looks until ctx ends. A view is sent each second, and at once when a node falls silent or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := time.NewTicker(time.Second)
+	t := time.NewTicker(time.Second / glances)
 	defer t.Stop()
-	var a alerts
-	for n := 0; ; n++ {
+	before, silent, changed := w.srv.Env.Where.Load(), 0, true
+	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-t.C:
-			d := w.srv.Env.Where.Load()
-			w.journal.Look(d, now.UnixMilli())
-			if w.count() > 0 {
-				w.askAll(now)
+		case <-t.C:
+		}
+		d, watched, wasSilent := w.srv.Env.Where.Load(), w.count() > 0, silent
+		w.notice(before, d)
+		news := before.Epoch != d.Epoch
+		before, changed = d, changed || news
+		// A page whose node ends goes on with another one, which must know by then where all pages are.
+		if n%glances == 0 && (watched || changed) {
+			w.askAll(time.Now())
+			changed = false
+		}
+		if watched {
+			if silent = len(w.cutOff()); n%glances == 1 || news || silent != wasSilent {
 				w.show(w.look(ctx))
-			} else if w.met != d.Epoch { // a page whose node ends goes on with this one, which must know it then
-				w.met = d.Epoch
-				w.askAll(now)
-			}
-			switch leads := d.Leader == d.Self || len(d.Members) < 2; {
-			case !leads:
-				a = alerts{}
-			case n%alertEvery == 0:
-				w.askAll(now)
-			case n%alertEvery == 1 && w.srv.Loading() == "":
-				tell(a.see(w.look(ctx).Findings, now), d.Cluster, w.srv.Config.Value("alert-webhook"), w.log)
 			}
 		}
+		if w.srv.Loading() == "" {
+			w.guard(ctx, d, n%(alertEvery*glances))
+		}
 	}
+}
+
+// notice tells the journal, the log and subscribers what has happened between two states of the catalog.
+func (w *watcher) notice(before, d *directory.Directory) {
+	for _, e := range w.journal.Look(d, time.Now().UnixMilli()) {
+		if e.ForLoad() && d.Leader == d.Self {
+			w.cfg.Log.Warn(e.Say)
+		}
+	}
+	for _, m := range health.Sentinel(before, d) {
+		w.cfg.Announce(m.Channel, m.Text)
+	}
+}
+
+// guard does what is due for alerts at a glance. The leader raises them, and so does a node that has lost touch with it.
+// Whoever has raised one tells of its end.
+func (w *watcher) guard(ctx context.Context, d *directory.Directory, glance int) {
+	if glance == 0 {
+		w.probe()
+	}
+	switch raises := d.Leader == d.Self || len(d.Members) < 2 || w.srv.Fenced(); {
+	case !raises && w.alerts.idle():
+	case glance == 0:
+		w.askAll(time.Now())
+	case glance == glances:
+		tell(w.alerts.see(w.look(ctx).Findings, time.Now(), raises), d.Cluster, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
+	}
+}
+
+// probe finds out what only the file system knows.
+func (w *watcher) probe() {
+	if w.cfg.Dir != "" {
+		w.srv.Samples.Disk.Store(int64(1000 * figures.DiskUsed(w.cfg.Dir)))
+	}
+	if w.cfg.CertEnds != nil {
+		w.srv.Samples.CertEnds.Store(w.cfg.CertEnds().UnixMilli())
+	}
+}
+
+// cutOff returns the nodes whose processes have answered once, and to which there is no stream now. That is known at
+// once when a process is killed, seconds before gossip says so.
+func (w *watcher) cutOff() (nodes []directory.Number) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d := w.srv.Env.Where.Load()
+	for n, t := range w.told {
+		if m := d.Member(n); m != nil && n != d.Self && m.Process == t.process && !w.srv.Streams.Reachable(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 // words are those of TROUPE FIGURES.
@@ -138,12 +181,9 @@ func eachNode(a session.Answers, f func(*figures.Node)) {
 func (w *watcher) take(f *figures.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &told{at: time.Now(), node: f, before: map[int]uint64{}}
-	if last := w.told[directory.Number(f.Number)]; last != nil {
-		next.since = f.At - last.node.At
-		for _, s := range last.node.Shards {
-			next.before[s.Shard] = s.Work
-		}
+	next := &told{at: time.Now(), node: f}
+	if m := w.srv.Env.Where.Load().Member(directory.Number(f.Number)); m != nil && w.srv.Loading() == "" {
+		next.process = m.Process
 	}
 	w.told[directory.Number(f.Number)] = next
 }
@@ -163,6 +203,8 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 		ctx, cancel := context.WithTimeout(ctx, statusWait)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
+			cut := w.cutOff()
+			st.Judge(st.Quorum, func(n directory.Number) bool { return slices.Contains(cut, n) })
 			return st
 		}
 	}

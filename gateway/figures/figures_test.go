@@ -103,21 +103,14 @@ func TestTop(t *testing.T) {
 			}
 			loop.Add([]byte(name), 1000, 1)
 		}
-		node.Take(&loop)
-		node.Second()
-		if k := node.List(); len(k) == 0 || k[0].Name != "hot" || k[0].Part < 0.15 || k[0].Part > 0.27 {
+		node.Merge(&loop)
+		few := node.Few()
+		if k := few.List(1); len(k) != 1 || k[0].Name != "hot" || k[0].Part < 0.15 || k[0].Part > 0.27 {
 			t.Fatalf("after %d seconds: %+v", second+1, k)
 		}
 	}
-	if k := node.List()[0]; k.Calls < 1500 || k.Calls > 2800 { // 2000 a second
+	if k := node.List(20)[0]; k.Calls < 1500 || k.Calls > 2800 { // 2000 a second
 		t.Errorf("it was called %.0f times a second", k.Calls)
-	}
-	for range 200 {
-		node.Second()
-	}
-	node.Add([]byte("new"), 1000, 1)
-	if k := node.List(); len(k) != 1 || k[0].Name != "new" {
-		t.Errorf("what was hot long ago stays: %+v", k)
 	}
 }
 
@@ -169,5 +162,32 @@ func TestSeriesJSON(t *testing.T) {
 	var back Series
 	if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(back, s) {
 		t.Errorf("%v: %s became %v", err, text, back)
+	}
+}
+
+// TestTrend: what is usual is known after some minutes, and is that of this hour once there are days.
+func TestTrend(t *testing.T) {
+	var h History
+	now := int64(0)
+	until := func(end int64) Trend {
+		for ; now < end; now += 10 {
+			var m Moment
+			m.Values[Commands], m.Values[Memory] = 100, float32(now)
+			if now%86400 >= 43200 {
+				m.Values[Commands] = 5000
+			}
+			m.Took[RowOf(time.Millisecond)] = 100
+			h.Add(now+9, &m)
+		}
+		return h.Trend(now)
+	}
+	if got := until(300); got.Usual != nil || got.Growth != 0 {
+		t.Errorf("after five minutes: %+v", got)
+	}
+	if got := until(43200 + 240); got.Usual.Daily || got.Usual.Commands != (Range{100, 100}) || got.Growth < 0.9 || got.Growth > 1.1 {
+		t.Errorf("on the first day: %+v, %+v", got, got.Usual)
+	}
+	if u := until(86400 + 43200 + 240).Usual; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 || u.P99[1] > 1.5 {
+		t.Errorf("on the second day: %+v", u)
 	}
 }

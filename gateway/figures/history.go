@@ -14,8 +14,10 @@ var Spans = [...]struct{ Step, Moments int64 }{
 
 // History has a node's moments, in each resolution: 2.5 MB after a week. Its methods may be called from any goroutine.
 type History struct {
-	mu    sync.Mutex
-	spans [len(Spans)]span
+	mu      sync.Mutex
+	spans   [len(Spans)]span
+	usual   *Usual
+	usualAt int64 // the minute in which usual was found
 }
 
 // span has moments that follow each other without a gap.

@@ -14,7 +14,42 @@ type Node struct {
 	Shards     []Shard `json:"shards"`  // those that it serves
 	Past       Series  `json:"past"`
 	Hot        []Key   `json:"hot"` // keys that take much of its clients' time
-	// What is told only if it is asked for.
+	Vitals     Vitals  `json:"vitals"`
+	Jobs       []Job   `json:"jobs"`
+	Details
+}
+
+// Vitals are what a node's health is judged by, beside its load.
+type Vitals struct {
+	Trend
+	MaxClients int     `json:"max_clients"`
+	Unsent     int64   `json:"unsent"`    // the most bytes that a client has not read
+	Evicts     bool    `json:"evicts"`    // at maxmemory it removes keys, so that being full is its usual state
+	Disk       float64 `json:"disk"`      // which part of the disk of its log is used, from 0 to 1
+	DiskFull   bool    `json:"disk_full"` // the disk takes no changes
+	Sync       int64   `json:"sync"`      // milliseconds that the last sync of its log took
+	SaveFailed bool    `json:"save_failed"`
+	CertEnds   int64   `json:"cert_ends"` // Unix milliseconds, 0: it has no certificate for other nodes
+	Panics     uint64  `json:"panics"`    // defects that it has survived
+	Largest    Big     `json:"largest"`   // key, as of a survey in the last minutes
+	Silence    string  `json:"silence"`   // the setting alert-silence
+	Hot        float64 `json:"hot"`       // seconds a second that commands on keys took, of which Node.Hot has parts
+}
+
+// Job is something long that a node is doing.
+type Job struct {
+	What string `json:"what"` // it stays the same while the job runs
+	Why  string `json:"why"`
+	Unit string `json:"unit"` // of Done and Left, such as keys
+	Done int64  `json:"done"` // as far as the node knows, so at least
+	Left int64  `json:"left"`
+}
+
+// OtherKeys as a Job's Left stands for all keys of the cluster that are not done.
+const OtherKeys = -1
+
+// Details are told only if they are asked for.
+type Details struct {
 	Commands []Command `json:"commands,omitempty"`
 	Names    *Survey   `json:"names,omitempty"`
 	Log      []Line    `json:"log,omitempty"`
@@ -30,10 +65,10 @@ type Command struct {
 
 // Shard is what one shard has.
 type Shard struct {
-	Shard int    `json:"shard"`
-	Keys  int64  `json:"keys"`
-	Bytes int64  `json:"bytes"`
-	Work  uint64 `json:"work"` // keys looked up, and changes made, since it is on this node; 0: it was busy
+	Shard int   `json:"shard"`
+	Keys  int64 `json:"keys"`
+	Bytes int64 `json:"bytes"`
+	Rate  int64 `json:"rate"` // commands a second, steps of those with several keys included
 }
 
 // Add adds the counts of another node.

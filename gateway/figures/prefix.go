@@ -10,7 +10,9 @@ import (
 const (
 	maxPatterns = 2000 // names that fit none of them are counted together
 	maxSegments = 4
-	shownNames  = 200 // patterns that a node tells of
+	shownKeys   = 8       // of the largest
+	maxName     = 1 << 10 // bytes of their names
+	shownNames  = 200     // patterns that a node tells of
 )
 
 // Others is the pattern of all names for which there is no room.
@@ -36,6 +38,26 @@ type Survey struct {
 	Seen     int64     `json:"seen"` // keys that the present walk has looked at
 	Of       int64     `json:"of"`   // about how many there are
 	Patterns []Pattern `json:"patterns"`
+	Largest  Largest   `json:"largest"`
+}
+
+// Big is a key that takes much memory.
+type Big struct {
+	Name  string `json:"name"`
+	Bytes int64  `json:"bytes"`
+}
+
+// Largest are the largest keys, the first one most.
+type Largest []Big
+
+// Add counts a key.
+func (l *Largest) Add(name []byte, size int64) {
+	if len(*l) == shownKeys && size <= (*l)[shownKeys-1].Bytes {
+		return
+	}
+	at, _ := slices.BinarySearchFunc(*l, size, func(k Big, size int64) int { return cmp.Compare(size, k.Bytes) })
+	*l = slices.Insert(*l, at, Big{string(name[:min(len(name), maxName)]), size})
+	*l = (*l)[:min(len(*l), shownKeys)]
 }
 
 // Patterns adds up keys by the forms of their names.

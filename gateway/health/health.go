@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -16,13 +17,14 @@ type Level string
 
 // The levels, the worst last.
 const (
-	Well  Level = "ok"
-	Fresh Level = "open" // all is well, and nobody has used it yet
-	Warn  Level = "warn" // all are answered, but something needs a person, or is less safe
-	Bad   Level = "bad"  // some clients are not answered right now
+	Well     Level = "ok"
+	Fresh    Level = "open"     // all is well, and nobody has used it yet
+	Silenced Level = "silenced" // it would be Warn, but somebody knows of it
+	Warn     Level = "warn"     // all are answered, but something needs a person, or is less safe
+	Bad      Level = "bad"      // some clients are not answered right now
 )
 
-var order = map[Level]int{Well: 0, Fresh: 0, Warn: 1, Bad: 2}
+var order = map[Level]int{Silenced: -1, Well: 0, Fresh: 0, Warn: 1, Bad: 2}
 
 // Finding is something that a person should know.
 type Finding struct {
@@ -37,9 +39,10 @@ type Finding struct {
 
 // Cluster is what is judged.
 type Cluster struct {
-	Status *session.ClusterStatus
-	Nodes  []figures.Node // those that have answered lately
-	Now    int64          // Unix milliseconds
+	Status  *session.ClusterStatus
+	Nodes   []figures.Node // those that have answered lately
+	Stalled string         // long work that has made no progress for a minute, "": there is none
+	Now     int64          // Unix milliseconds
 }
 
 // Judge returns what there is to say, the worst first. The first says how the cluster is as a whole.
@@ -47,18 +50,40 @@ func Judge(c *Cluster) []Finding {
 	var all []Finding
 	for _, look := range checks {
 		if f := look(c); f != nil {
+			if f.Level == Warn && c.silenced(f.Name) {
+				f.Level = Silenced
+			}
 			all = append(all, *f)
 		}
 	}
-	if len(all) == 0 {
-		return []Finding{well(c)}
+	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
+		first := well(c)
+		if len(all) > 0 {
+			first = Finding{Name: "well", Level: Well, Say: "All data is served. Nothing new needs you.", Why: are(len(all), "alert") + " silenced."}
+		}
+		all = append(all, first)
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(order[b.Level], order[a.Level]) })
 	return all
 }
 
 // checks are in the order in which findings of one level are shown.
-var checks = []func(*Cluster) *Finding{noQuorum, unserved, gone, heldOnce, memory, hotKey, versions}
+var checks = []func(*Cluster) *Finding{
+	noQuorum, unserved, ofNodes(diskFull), gone, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), versions,
+}
+
+// silenced tells whether the setting alert-silence names a finding, with a time that has not come.
+func (c *Cluster) silenced(name string) bool {
+	if len(c.Nodes) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.Silence), func(word string) bool {
+		at, named := strings.CutPrefix(word, name+":")
+		until, err := strconv.ParseInt(at, 10, 64)
+		return named && err == nil && c.Now/1000 < until
+	})
+}
 
 func noQuorum(c *Cluster) *Finding {
 	st := c.Status
@@ -116,11 +141,18 @@ func unserved(c *Cluster) *Finding {
 func gone(c *Cluster) *Finding {
 	for _, n := range silent(c.Status) {
 		if n.Shards == 0 && c.Status.Quorum {
-			return &Finding{
-				Name: "node_gone", Level: Warn, Say: Called(n) + " is gone. All data is served.",
-				Why:  "It has not answered" + since(c, n) + ". Start it again, or let the others forget it.",
+			f := &Finding{
+				Name: "node_gone", Level: Warn, Say: Called(n) + " is gone.",
+				Why:  "It has not answered" + since(c, n) + ". Start it again when you can, or let the others forget it.",
 				Cure: "TROUPE FORGET " + Called(n), Does: "Forget it",
 			}
+			if unserved(c) == nil {
+				f.Say += " All data is served."
+			}
+			if needed(c.Status) != nil {
+				f.Why += " Until then one more failure may stop the cluster."
+			}
+			return f
 		}
 	}
 	return nil
@@ -147,93 +179,15 @@ func heldOnce(c *Cluster) *Finding {
 	}
 }
 
-// fullShare is which part of its memory a node may use before somebody should look.
-const fullShare = 0.8
-
-func memory(c *Cluster) *Finding {
-	for i := range c.Nodes {
-		n := &c.Nodes[i]
-		last, limit := n.Past.Last(), cmp.Or(n.Limit, n.Machine)
-		if last == nil || limit == 0 || float64(last.Values[figures.Memory]) < fullShare*float64(limit) {
-			continue
-		}
-		name := fmt.Sprint("Node ", n.Number)
-		if known := c.Status.Node(directory.Number(n.Number)); known != nil {
-			name = Called(known)
-		}
-		return &Finding{
-			Name: "memory", Level: Warn, Say: fmt.Sprintf("%s has used %.0f %% of its memory.", name, 100*float64(last.Values[figures.Memory])/float64(limit)),
-			Why: "When it is full it evicts keys or refuses writes, as maxmemory-policy says. Another node takes a part of its keys: start one.",
-		}
-	}
-	return nil
-}
-
-const (
-	// hotPart is which part of all time one key may take, and hotBusy how many processors it must keep busy for anybody to care.
-	hotPart = 0.2
-	hotBusy = 0.1
-)
-
-// Hot adds up what the nodes' clients ask for most.
-func Hot(nodes []figures.Node) []figures.Key {
-	all, busy := map[string]*figures.Key{}, 0.0
-	for i := range nodes {
-		for _, k := range nodes[i].Hot {
-			sum := all[k.Name]
-			if sum == nil {
-				sum = &figures.Key{Name: k.Name}
-				all[k.Name] = sum
-			}
-			sum.Busy += k.Busy
-			sum.Calls += k.Calls
-		}
-		if h := nodes[i].Hot; len(h) > 0 && h[0].Part > 0 {
-			busy += h[0].Busy / h[0].Part
-		}
-	}
-	list := []figures.Key{}
-	for _, k := range all {
-		k.Part = k.Busy / max(busy, 1e-9)
-		list = append(list, *k)
-	}
-	slices.SortFunc(list, func(a, b figures.Key) int { return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name)) })
-	return list
-}
-
-func hotKey(c *Cluster) *Finding {
-	hot := Hot(c.Nodes)
-	if len(hot) == 0 || hot[0].Part < hotPart || hot[0].Busy < hotBusy {
-		return nil
-	}
-	k := &hot[0]
-	return &Finding{
-		Name: "hot_key", Key: k.Name, Level: Warn, Say: fmt.Sprintf("One key takes %.0f %% of all time.", 100*k.Part),
-		Why: fmt.Sprintf("%s is asked for %.0f times a second. One shard has it, so more nodes do not help: let clients keep it (CLIENT TRACKING), or spread it over several keys.", k.Name, k.Calls),
-	}
-}
-
-func versions(c *Cluster) *Finding {
-	seen := map[string]bool{}
-	for i := range c.Nodes {
-		seen[c.Nodes[i].Version] = true
-	}
-	if len(seen) < 2 {
-		return nil
-	}
-	return &Finding{
-		Name: "versions", Level: Warn, Say: "The nodes are of different versions.",
-		Why: "That works while you upgrade them one after the other. New commands are there once all have them.",
-	}
-}
-
 // well says that nothing needs anybody.
 func well(c *Cluster) Finding {
 	st := c.Status
 	shards, nodes := are(len(st.Shards), "shard"), keepers(st)
 	f := Finding{Name: "well", Level: Well, Say: "All is well. Nothing needs you."}
 	switch {
-	case nodes < 2 && c.keys() == 0:
+	case emptied(st) != "":
+		f.Why = emptied(st) + " " + shards + " served by the others."
+	case nodes < 2 && c.keys() == 0 && len(c.Nodes) > 0:
 		return Finding{Name: "fresh", Level: Fresh, Say: "Ready, and still empty.",
 			Why: "Connect any Redis client. One node alone holds everything once: start a second, and there are copies."}
 	case nodes < 2:
@@ -248,6 +202,16 @@ func well(c *Cluster) Finding {
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
 	}
 	return f
+}
+
+// emptied says which node has been drained, "" if none has.
+func emptied(st *session.ClusterStatus) string {
+	for i := range st.Nodes {
+		if n := &st.Nodes[i]; n.State == directory.Leaving.String() && st.Emptied(n) {
+			return Called(n) + " is empty: safe to switch off."
+		}
+	}
+	return ""
 }
 
 func (c *Cluster) keys() (keys int64) {
@@ -283,10 +247,12 @@ func MayStop(c *Cluster) (say, why string) {
 		}
 	}
 	switch {
+	case emptied(st) != "":
+		return emptied(st), "The others serve all keys"
 	case keepers(st) < 2:
 		return "One node: nothing is copied.", "Start a second one"
 	case len(alive) < keepers(st) || len(silent(st)) > 0:
-		return "Stop no other node now.", "Not all are there"
+		return "Stop no other node now.", "One is missing, or leaves"
 	case st.Copies < 2:
 		return "Any node may be told to stop: it hands its keys over first.", "What a node had that crashes is lost without copies"
 	case bare > 0:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -82,11 +83,33 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestFullNode(t *testing.T) {
-	n := figures.Node{Number: 2, Limit: 100, Past: figures.Series{Step: 1, Moments: make([]figures.Moment, 1)}}
-	n.Past.Moments[0].Values[figures.Memory] = 91
-	if f := Judge(&Cluster{Status: three(2), Nodes: []figures.Node{n}})[0]; f.Name != "memory" || !strings.Contains(f.Say, "b has used 91 %") {
-		t.Errorf("got %+v", f)
+func TestVitals(t *testing.T) {
+	type node = figures.Node
+	usual := &figures.Usual{P99: figures.Range{0.5, 1}}
+	for want, change := range map[string]func(*node){
+		"b has used 91 %":           func(n *node) { n.Limit = 100 },
+		"All is well.":              func(n *node) { n.Limit, n.Vitals.Evicts = 100, true },
+		"All is well. Nothing":      func(n *node) { n.Vitals.Usual, n.Vitals.P99 = usual, 2.5 },
+		"b is full in 15 min":       func(n *node) { n.Vitals.Growth = 1 },
+		"b is slower than usual":    func(n *node) { n.Vitals.Usual, n.Vitals.P99 = usual, 4 },
+		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
+		"has not read 20 MB":        func(n *node) { n.Vitals.Unsent = 20e6 },
+		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.Silence = true, "disk_full:200" },
+		"is 85 % full":              func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "disk:100 slow:200" },
+		"Nothing new needs you":     func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "slow:1 disk:200" },
+		"takes 300 ms to sync":      func(n *node) { n.Vitals.Sync = 300 },
+		"could not be saved":        func(n *node) { n.Vitals.SaveFailed = true },
+		"expires in 3 days":         func(n *node) { n.Vitals.CertEnds = 3 * 86_400_000 },
+		"One key takes 70 MB":       func(n *node) { n.Vitals.Largest.Bytes = 70e6 },
+		"has met a defect":          func(n *node) { n.Vitals.Panics = 1 },
+		"One key takes 50 % of all": func(n *node) { n.Hot, n.Vitals.Hot = []figures.Key{{Name: "k", Busy: 0.2}}, 0.4 },
+		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []figures.Shard{{Shard: 4, Rate: 50_000}} },
+	} {
+		n := node{Number: 2, Limit: 1000, Past: figures.Series{Step: 1, Moments: []figures.Moment{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000}}}}}
+		change(&n)
+		if f := Judge(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Say, want) {
+			t.Errorf("got %+v, want %s", f, want)
+		}
 	}
 }
 
@@ -106,7 +129,7 @@ func TestJournal(t *testing.T) {
 	move := func(n int) func(*directory.Directory) {
 		return func(d *directory.Directory) {
 			for i := range n {
-				d.Assignments[i].Owner = 2
+				d.Assignments[i].Owner, d.Assignments[i].Why = 2, uint8(placement.Even)
 			}
 		}
 	}
@@ -121,7 +144,7 @@ func TestJournal(t *testing.T) {
 	j.Look(at(5, func(d *directory.Directory) {
 		d.Takeovers = []directory.Takeover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
 		for i := range 3 {
-			d.Assignments[i].Taken = 7
+			d.Assignments[i].Taken, d.Assignments[i].Epoch = 7, 1
 		}
 		d.Members[1].State = directory.Down
 	}), 4000)
@@ -129,7 +152,7 @@ func TestJournal(t *testing.T) {
 	for _, e := range j.All() {
 		got = append(got, e.Say)
 	}
-	want := "a took over 3 shards of b, which had been silent for 2.6 s; b stopped answering; 3 shards moved from a to b"
+	want := "a took over 3 shards of b, which had been silent for 2.6 s; b stopped answering; 3 shards moved from a to b: each node gets its share of the shards"
 	if s := strings.Join(got, "; "); s != want {
 		t.Errorf("got  %s\nwant %s", s, want)
 	}

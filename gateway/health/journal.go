@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/session"
 )
 
 // Event is something that has happened to the cluster.
@@ -16,6 +17,9 @@ type Event struct {
 	Short string `json:"short,omitempty"` // for a mark in a chart, "": it gets none
 	moved way
 }
+
+// ForLoad tells whether shards have moved that nobody expected to: no node has come or gone, and nobody has asked for it.
+func (e *Event) ForLoad() bool { return e.moved.why == "load" || e.moved.why == "busy" }
 
 // Limits of what a Journal keeps and tells.
 const (
@@ -31,23 +35,26 @@ type Journal struct {
 	mu     sync.Mutex
 	before *directory.Directory
 	events []Event // the latest last
+	news   []Event // of the Look under way
 }
 
 // way is the way that shards have taken between nodes.
 type way struct {
 	from, to directory.Number
+	why      string
 	shards   int
 	last     int // one of them
 }
 
-// Look finds out what has happened since it was called before. now is in Unix milliseconds.
-func (j *Journal) Look(d *directory.Directory, now int64) {
+// Look returns what has happened since it was called before. now is in Unix milliseconds.
+func (j *Journal) Look(d *directory.Directory, now int64) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.before
 	if j.before = d; before == nil || before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
-		return
+		return nil
 	}
+	j.news = nil
 	for i := range d.Members {
 		m := &d.Members[i]
 		if say := change(before.Member(m.Number), m); say != "" {
@@ -68,6 +75,7 @@ func (j *Journal) Look(d *directory.Directory, now int64) {
 	if before.Copies != d.Copies {
 		j.add(Event{At: now, Say: fmt.Sprintf("Each key is to be on %d nodes", d.Copies)})
 	}
+	return j.news
 }
 
 // change says what has happened to a member, "" if nothing has.
@@ -107,18 +115,22 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 	var ways []way
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Owner == is.Owner || was.Owner == 0 || is.Owner == 0 || is.Taken != 0 && is.Taken != was.Taken {
+		if was.Owner == is.Owner || was.Owner == 0 || is.Owner == 0 || is.LostAt != was.LostAt || is.Taken != 0 && !is.HandedOver() {
 			continue
 		}
-		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Owner && w.to == is.Owner })
+		why := session.WhyMoved(is)
+		if is.Home != 0 || was.Home != 0 {
+			why = "rest"
+		}
+		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Owner && w.to == is.Owner && w.why == why })
 		if at < 0 {
-			at, ways = len(ways), append(ways, way{from: was.Owner, to: is.Owner, last: i})
+			at, ways = len(ways), append(ways, way{from: was.Owner, to: is.Owner, why: why, last: i})
 		}
 		ways[at].shards++
 	}
 	for _, w := range ways {
 		for i := len(j.events) - 1; i >= 0 && now-j.events[i].At < together; i-- { // some of them have just come
-			if last := j.events[i].moved; last.from == w.from && last.to == w.to {
+			if last := j.events[i].moved; last.from == w.from && last.to == w.to && last.why == w.why {
 				w.shards += last.shards
 				j.events = slices.Delete(j.events, i, i+1)
 			}
@@ -127,7 +139,7 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 		if w.shards == 1 {
 			what = fmt.Sprintf("Shard %d", w.last)
 		}
-		j.add(Event{At: now, Say: fmt.Sprintf("%s moved from %s to %s", what, nameIn(d, before, w.from), nameIn(d, before, w.to)), moved: w})
+		j.add(Event{At: now, Say: fmt.Sprintf("%s moved from %s to %s: %s", what, nameIn(d, before, w.from), nameIn(d, before, w.to), Reason(w.why)), moved: w})
 	}
 }
 
@@ -135,14 +147,7 @@ func (j *Journal) add(e Event) {
 	if len(j.events) == maxEvents {
 		j.events = slices.Delete(j.events, 0, maxEvents/10)
 	}
-	j.events = append(j.events, e)
-}
-
-// Note adds an event that the catalog does not tell of.
-func (j *Journal) Note(e Event) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.add(e)
+	j.events, j.news = append(j.events, e), append(j.news, e)
 }
 
 // Latest returns the latest events, the latest first.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -113,3 +114,28 @@ func Span(seconds int64) string {
 	}
 	return fmt.Sprintf("%d days", seconds/(24*3600))
 }
+
+// NameOf returns what people call the node with a number.
+func NameOf(st *session.ClusterStatus, number directory.Number) string {
+	return Called(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
+}
+
+// Exact is a number that is not negative, with commas between thousands.
+func Exact(n int64) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", Exact(n/1000), n%1000)
+}
+
+// reasons are those of moves, by their names in session.MoveStatus.
+var reasons = map[string]string{
+	"evacuate": "a node leaves",
+	"rest":     "a node restarts",
+	"even":     "each node gets its share of the shards",
+	"load":     "one node had much more data than the other",
+	"busy":     "one node ran many more commands than the other",
+}
+
+// Reason says why a shard moves, as a part of a sentence. why is as in session.MoveStatus.
+func Reason(why string) string { return cmp.Or(reasons[why], "somebody has asked for it") }

@@ -3,9 +3,10 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/session"
 )
 
-// latencies are how long commands took: of all of them, as a histogram.
+// latencies are how long commands took: of all of them and of each, as histograms.
 func (c *collector) latencies(s sink) {
 	var count uint64
 	sum, buckets := 0.0, map[float64]uint64{}
@@ -18,4 +19,15 @@ func (c *collector) latencies(s sink) {
 	}
 	s.to <- prometheus.MustNewConstHistogram(
 		prometheus.NewDesc("troupe_request_seconds", "How long commands took, from their begin to their reply", nil, nil), count, sum, buckets)
+	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "How many microseconds a command took", []string{"cmd"}, nil)
+	for _, call := range c.srv.Calls.List(c.srv.Table) {
+		count, buckets = 0, map[float64]uint64{}
+		for i, n := range call.Took {
+			count += n
+			if upper := uint64(session.Upper(i)); upper&(upper-1) == 0 { // powers of two, as LATENCY HISTOGRAM has them
+				buckets[float64(upper/1000)] = count
+			}
+		}
+		s.to <- prometheus.MustNewConstHistogram(byCommand, count, float64(call.Nanos)/1000, buckets, call.Info.FullName)
+	}
 }

@@ -11,19 +11,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/conn"
+	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
 )
 
-// Handler serves a node's metrics.
-func Handler(srv *session.Server) http.Handler {
+// Handler serves a node's metrics. alerts returns those that the node has raised.
+func Handler(srv *session.Server, alerts func() []health.Finding) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(&collector{srv})
+	r.MustRegister(&collector{srv, alerts})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // collector makes metrics of what the node says when it is asked. Collect may run several times at once.
-type collector struct{ srv *session.Server }
+type collector struct {
+	srv    *session.Server
+	alerts func() []health.Finding
+}
 
 // Describe implements prometheus.Collector: which metrics there are depends on what clients do.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
@@ -62,6 +66,10 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	c.latencies(s)
 	c.cluster(s)
+	c.shards(s)
+	for _, f := range c.alerts() {
+		s.put(gauge, "troupe_alert", "1: this node has raised an alert, and it has not ended", 1, "name", f.Name, "severity", severities[f.Level])
+	}
 	s.put(gauge, "redis_up", "1: the node answers", 1)
 	s.put(gauge, "redis_exporter_last_scrape_duration_seconds", "How long it took to ask the node", time.Since(began).Seconds())
 }
@@ -164,11 +172,21 @@ func (c *collector) cluster(s sink) {
 	s.put(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
 	s.put(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
 	s.put(counter, "troupe_failovers_total", "Times that a node has taken over another one's keys, of the latest", float64(len(d.Takeovers)))
+}
+
+// shards tells of those that this node serves.
+func (c *collector) shards(s sink) {
+	d, moving := c.srv.Env.Where.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
 		if d.Mine(i) {
+			if d.Assignments[i].To != 0 {
+				moving++
+			}
 			shard := strconv.Itoa(i)
 			s.put(gauge, "troupe_shard_keys", "Keys of a shard that this node serves", float64(h.Engine.Keys.Load()), "shard", shard)
 			s.put(gauge, "troupe_shard_memory_bytes", "Its memory", float64(h.Engine.Resident.Load()), "shard", shard)
+			s.put(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.Ran.Load()), "shard", shard)
 		}
 	}
+	s.put(gauge, "troupe_moves_running", "Shards on their way from this node to another", moving)
 }

@@ -44,6 +44,9 @@ type Flushing interface{ Flusher() *marks.Flusher }
 
 // CopyStats counts how copies came to what they have.
 type CopyStats struct {
+	// Sent and Unsent are keys of the copies that are being made for partners.
+	Sent, Unsent int64
+
 	Filled  uint64 // shards of this node that were copied to a partner
 	Adopted uint64 // copies that began with what this node had when it was their owner
 	Resumed uint64 // links that have gone on from where a partner was
@@ -118,7 +121,8 @@ type ClusterStatus struct {
 	Nodes   []NodeStatus   `json:"nodes"`
 	Shards  []ShardStatus  `json:"shards"`
 	Moves   []MoveStatus   `json:"moves"`
-	Links   []Link         `json:"links"` // of the node that answers
+	Planned []PlannedMove  `json:"planned"` // what a rebalance would move beyond Moves
+	Links   []Link         `json:"links"`   // of the node that answers
 	CopiesStatus
 }
 
@@ -200,12 +204,29 @@ type MoveStatus struct {
 	Shard     int              `json:"shard"`
 	From      directory.Number `json:"from"`
 	To        directory.Number `json:"to"`
+	Why       string           `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
 	Phase     string           `json:"phase"`
 	Started   int64            `json:"started"`
 	Bytes     int64            `json:"bytes"`      // sent
 	KeysSent  int64            `json:"keys_sent"`  // sent
 	KeysLeft  int64            `json:"keys_left"`  // to send; Unknown: nobody told
 	BytesLeft int64            `json:"bytes_left"` // to send; Unknown: nobody told
+}
+
+// PlannedMove is a move that has not begun.
+type PlannedMove struct {
+	Shard int              `json:"shard"`
+	From  directory.Number `json:"from"`
+	To    directory.Number `json:"to"`
+	Why   string           `json:"why"` // as in MoveStatus
+}
+
+// WhyMoved returns the reason of a shard's last move, as MoveStatus has it.
+func WhyMoved(a *directory.Assignment) string {
+	if a.Why == 0 {
+		return ""
+	}
+	return placement.Reason(a.Why).String()
 }
 
 // Link is one stream between this node and a peer.
@@ -226,7 +247,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 		ID: d.ClusterID, Name: d.Cluster, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]directory.Number{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
-		Moves: []MoveStatus{}, Links: []Link{}, CopiesStatus: CopiesStatus{Copies: d.Copies, Takeovers: []TakeoverStatus{}},
+		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, CopiesStatus: CopiesStatus{Copies: d.Copies, Takeovers: []TakeoverStatus{}},
 	}
 	for _, t := range d.Takeovers {
 		st.Takeovers = append(st.Takeovers, TakeoverStatus(t))
@@ -243,7 +264,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 		owned[p.Owner]++
 		if p.To != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Owner, To: p.To, KeysLeft: Unknown, BytesLeft: Unknown,
+				ID: p.MoveID, Shard: i, From: p.Owner, To: p.To, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
 			})
 		}
 	}

@@ -17,6 +17,7 @@ type hotKeys struct {
 	left    int    // quick commands until the next is picked
 	names   []byte // of samples, one after the other
 	samples []keySample
+	keys    []command.KeyPos // room for those of one command
 	top     figures.Top
 	told    time.Time
 }
@@ -29,20 +30,20 @@ type keySample struct {
 }
 
 const (
-	// pickOne is of how many quick commands one is picked, on average. To find its key among those that are watched takes 50 ns.
-	pickOne = 64
+	// PickOne is of how many quick commands one is picked, on average. To find its key among those that are watched takes 50 ns.
+	PickOne = 64
 	// noteOne is the same of those that are timed.
 	noteOne = 8
 	// tellEvery is how often a loop tells.
-	tellEvery = time.Second
+	tellEvery = 100 * time.Millisecond
 	// largeWord is from which size on a shard may have taken over a word.
 	largeWord = 1 << 10
 )
 
 // pick notes a quick command, and chooses the next.
 func (h *hotKeys) pick(info *command.Info, args [][]byte) {
-	h.left = 1 + rand.IntN(2*pickOne-1)
-	h.add(info, args, 0, pickOne)
+	h.left = 1 + rand.IntN(2*PickOne-1)
+	h.add(info, args, 0, PickOne)
 }
 
 // note notes some of the commands that have been timed.
@@ -53,13 +54,19 @@ func (h *hotKeys) note(info *command.Info, args [][]byte, took time.Duration) {
 }
 
 func (h *hotKeys) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
-	if at := info.KeyPos; at > 0 && at < len(args) && len(args[at]) < largeWord {
+	at := info.KeyPos
+	if at <= 0 && len(args) <= quickWords { // of several keys one stands for all, by chance
+		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
+			h.keys, at = keys, keys[rand.IntN(len(keys))].Pos
+		}
+	}
+	if at > 0 && at < len(args) && len(args[at]) < largeWord {
 		h.names = append(h.names, args[at]...)
 		h.samples = append(h.samples, keySample{len(h.names), info.ID, took, calls})
 	}
 }
 
-// weigh adds up the samples of a turn, and tells the node once a second.
+// weigh adds up the samples of a turn, and tells the node now and then.
 func (h *hotKeys) weigh(s *Calls, now time.Time) {
 	from := 0
 	for _, k := range h.samples {
@@ -73,26 +80,71 @@ func (h *hotKeys) weigh(s *Calls, now time.Time) {
 	if now.Sub(h.told) > tellEvery {
 		h.told = now
 		s.Hot.mu.Lock()
-		s.Hot.top.Take(&h.top)
+		s.Hot.top.Merge(&h.top)
+		if t := s.Hot.tracking; t.Active(now) {
+			t.top.Merge(&h.top)
+		}
 		s.Hot.mu.Unlock()
+		h.top.Clear()
 	}
 }
 
-// HotKeys are the keys that have taken most time of this node's clients lately.
+// hotSeconds is for how many seconds hot keys are remembered.
+const hotSeconds = 600
+
+// HotKeys are the keys that have taken most time of this node's clients, second by second.
 type HotKeys struct {
-	mu  sync.Mutex
+	mu       sync.Mutex
+	top      figures.Top  // of this second
+	past     []hotSecond  // the latest last
+	tracking *HotTracking // nil: nobody has said HOTKEYS START
+}
+
+type hotSecond struct {
+	at  int64 // Unix time of its end
 	top figures.Top
 }
 
-// List returns them, the first one most.
-func (h *HotKeys) List() []figures.Key {
+// Between returns the hot keys from one Unix time to another, the hottest first, and how many seconds a second all keys took.
+func (h *HotKeys) Between(from, to int64) (keys []figures.Key, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.top.List()
+	var sum figures.Top
+	seconds := 0.0
+	for i := range h.past {
+		if s := &h.past[i]; s.at >= from && s.at <= to {
+			sum.Merge(&s.top)
+			seconds++
+		}
+	}
+	sum = sum.Few()
+	return sum.List(seconds), sum.Nanos() / 1e9 / max(seconds, 1)
 }
 
-func (h *HotKeys) second() {
+// second ends a second, at a Unix time.
+func (h *HotKeys) second(at int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.top.Second()
+	h.past = append(h.past[max(0, len(h.past)+1-hotSeconds):], hotSecond{at, h.top.Few()})
+	h.top.Clear()
+}
+
+// HotTracking is the time from HOTKEYS START to STOP. It only adds up samples that are taken in any case.
+type HotTracking struct {
+	Began, Until time.Time
+	Count        int // of keys that are asked for
+	top          figures.Top
+}
+
+// Active tells whether it goes on; t may be nil.
+func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
+
+// Keys returns the keys, with Busy in seconds, and how many seconds all keys took.
+func (t *HotTracking) Keys() ([]figures.Key, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
+
+// Track replaces the tracking, nil if there is none, by what f returns. Only f may use it.
+func (h *HotKeys) Track(f func(*HotTracking) *HotTracking) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.tracking = f(h.tracking)
 }

@@ -25,9 +25,17 @@ type Samples struct {
 	next int // the oldest of ring, which the next one replaces
 
 	History figures.History
+	Work    figures.Rates // commands of each shard
 	Names   Surveyor
-	Said    *figures.Lines // of the node's log, nil: nobody remembers them
-	before  counted
+	Probed
+	Said   *figures.Lines // of the node's log, nil: nobody remembers them
+	before counted
+}
+
+// Probed is what only the file system knows. That may take long, so event loops do not ask it.
+type Probed struct {
+	Disk     atomic.Int64 // which part of the disk of the log is used, in thousandths
+	CertEnds atomic.Int64 // when the node's certificate expires, in Unix milliseconds
 }
 
 // sample is how far the counters were at a time in Unix milliseconds.
@@ -59,7 +67,7 @@ type counted struct {
 
 // remember adds to the history what has happened since it was called before.
 func remember(srv *Server, now int64) {
-	srv.Calls.Hot.second()
+	srv.Calls.Hot.second(now / 1000)
 	st := &srv.Stats
 	system, user := figures.CPUTimes()
 	next, before := counted{at: now}, &srv.Samples.before
@@ -67,6 +75,11 @@ func remember(srv *Server, now int64) {
 		figures.Commands: float64(st.Commands.Load()), figures.Reads: float64(srv.Calls.reads(srv.Table)), figures.Errors: float64(st.Errors.Load()),
 		figures.In: float64(st.NetIn.Load()), figures.Out: float64(st.NetOut.Load()), figures.CPU: (system + user).Seconds(),
 	}
+	ran := make([]uint64, len(srv.Env.Shards))
+	for i, h := range srv.Env.Shards {
+		ran[i] = h.Engine.Ran.Load()
+	}
+	srv.Samples.Work.Look(ran, float64(max(now-before.at, 1))/1000)
 	m := figures.Moment{}
 	for i, n := range next.counts { // a counter that was reset has grown from zero
 		if n < before.counts[i] {

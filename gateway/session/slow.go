@@ -231,3 +231,8 @@ func shorten(word []byte) []byte {
 	}
 	return word
 }
+
+// LogLine returns a command as one line for a log: shortened, and without passwords.
+func LogLine(info *command.Info, args [][]byte) string {
+	return string(bytes.Join(logged(info, args), []byte(" ")))
+}

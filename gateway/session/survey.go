@@ -15,7 +15,8 @@ import (
 const (
 	surveyKeys  = 200
 	surveyRest  = time.Millisecond
-	surveyAgain = time.Minute // how old one may be before the next begins
+	surveyAgain = 10 * time.Second // how old one may be before the next begins
+	surveyHolds = 5 * time.Minute  // for how long its largest key is taken to be there
 )
 
 // Surveyor makes surveys. Its zero value has made none.
@@ -36,9 +37,25 @@ func (s *Surveyor) Survey(srv *Server) figures.Survey {
 	return s.last
 }
 
+// Largest returns the largest key, if a survey has ended lately. It begins none.
+func (s *Surveyor) Largest() (k figures.Big) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < surveyHolds {
+		k = s.last.Largest[0]
+	}
+	return k
+}
+
+// surveyed is what a walk has found so far.
+type surveyed struct {
+	names   figures.Patterns
+	largest figures.Largest
+}
+
 // walk looks at all keys once. A shard that leaves meanwhile is counted as far as it was seen.
 func (s *Surveyor) walk(srv *Server) {
-	var found figures.Patterns
+	var found surveyed
 	var mine []*shard.Handle
 	d, of := srv.Env.Where.Load(), int64(0)
 	for i, h := range srv.Env.Shards {
@@ -61,11 +78,11 @@ func (s *Surveyor) walk(srv *Server) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last.At, s.last.Patterns, s.running = time.Now().UnixMilli(), found.List(), false
+	s.last.At, s.last.Patterns, s.last.Largest, s.running = time.Now().UnixMilli(), found.names.List(), found.largest, false
 }
 
 // surveyPart counts some keys from a position on, and returns the next position: the same, if the shard is busy.
-func surveyPart(h *shard.Handle, db int, pos uint64, found *figures.Patterns) (next uint64, seen int) {
+func surveyPart(h *shard.Handle, db int, pos uint64, found *surveyed) (next uint64, seen int) {
 	if !h.Mailbox.TryAcquireSpin() {
 		time.Sleep(surveyRest)
 		return pos, 0
@@ -77,7 +94,9 @@ func surveyPart(h *shard.Handle, db int, pos uint64, found *figures.Patterns) (n
 	}
 	next = ks.Scan(db, pos, surveyKeys, func(r data.Ref) {
 		seen++
-		found.Add(ks.Arena.Key(r), ks.MemBytes(r)+data.TableBytes, ks.Arena.Expiry(r) != 0)
+		name, size := ks.Arena.Key(r), ks.MemBytes(r)+data.TableBytes
+		found.names.Add(name, size, ks.Arena.Expiry(r) != 0)
+		found.largest.Add(name, size)
 	})
 	if next == pos { // at the end of the shard's slots
 		next = keyspace.ScanEnd

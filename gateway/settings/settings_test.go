@@ -135,7 +135,7 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 }
 
 // obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, and INFO.
-var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true,
+var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
 	"latency-tracking-info-percentiles": true}
 

@@ -58,6 +58,25 @@ func New(start map[string]string, m Machine) (*Store, error) {
 	return s, nil
 }
 
+// About is what a person wants to know of a setting beside its value.
+type About struct {
+	Default string `json:"default"`
+	OfNode  bool   `json:"of_node"` // each node has its own
+	Fixed   bool   `json:"fixed"`   // CONFIG SET does not change it
+	Ignored string `json:"ignored"` // why it has no effect, "": it has
+}
+
+// Describe returns all settings by their names, without aliases.
+func Describe() map[string]About {
+	all := map[string]About{}
+	for i := range table {
+		if p := &table[i]; !p.internal {
+			all[p.name] = About{p.start, p.scope == node, p.immutable || p.only != "", p.kept}
+		}
+	}
+	return all
+}
+
 // Refusal returns why CONFIG SET would refuse a value for a parameter that there is, "" if it would not.
 func Refusal(name, text string) (why string) {
 	for i := range table {

@@ -75,6 +75,7 @@ var table = append([]parameter{
 	{name: "acllog-max-len", kind: anyLong, start: "128"},
 	{name: "auth-max-failures", kind: integer{max: 1000}, start: "30"}, // different wrong passwords a minute, by address and node; 0: any number
 	{name: "alert-webhook", kind: words{}},                             // gets a POST with JSON when something needs a person, see gateway/console
+	{name: "alert-silence", kind: words{}},                             // name:unix-time of alerts that nobody is told of until then, with blanks
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, start: "10000"},
 	{name: "timeout", kind: anyInt, start: "0"},
 	{name: "tcp-keepalive", kind: anyInt, start: "300"},
@@ -171,6 +172,7 @@ var table = append([]parameter{
 	// Replication. Where there are too few copies a demand for some stops all writes, as in Redis.
 	{name: "copies", kind: integer{min: 1, max: directory.MaxCopies}, start: strconv.Itoa(directory.DefaultCopies)},
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(directory.DefaultReplaceAfter)},
+	{name: "rebalance-min-ops", kind: anyLong, start: strconv.Itoa(directory.DefaultRebalanceOps)}, // 0: no shard moves for its commands
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, start: "0"},
 	{name: "min-replicas-max-lag", alias: "min-slaves-max-lag", kind: anyInt, start: "10"},
 	{name: Master, kind: words{}, internal: true},

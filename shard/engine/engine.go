@@ -59,6 +59,8 @@ type Published struct {
 	Keys atomic.Int64
 	// Changed is Counts.Changes.
 	Changed atomic.Uint64
+	// Ran is Counts.Commands.
+	Ran atomic.Uint64
 	weighed
 }
 

@@ -102,6 +102,7 @@ func publish(e *Engine) {
 	}
 	e.Keys.Store(int64(keys))
 	e.Changed.Store(e.Changes)
+	e.Ran.Store(e.Commands)
 	e.OnHeap.Store(onHeap(e.KS) + apart(e, onHeap))
 	if e.cfg != nil {
 		e.Evictable.Store(int64(keyspace.Evictable(e.KS, e.cfg.Policy)))

@@ -26,13 +26,16 @@ type Stats struct {
 	Err     error         // of the last one
 	Bytes   int64         // size of the checkpoints
 	Keys    int           // in them
+	Sync    time.Duration // that the last sync of the log took
 }
 
 // Stats returns the present figures.
 func (s *Store) Stats() Stats {
 	s.rounds.mu.Lock()
 	defer s.rounds.mu.Unlock()
-	return s.rounds.stats
+	st := s.rounds.stats
+	st.Sync = time.Duration(s.syncer.took.Load())
+	return st
 }
 
 // tryAgain is after what time checkpoints are tried again that have failed.

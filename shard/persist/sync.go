@@ -16,6 +16,7 @@ const syncEvery = time.Second
 // syncer makes the log durable, on a goroutine of its own.
 type syncer struct {
 	durable atomic.Uint64 // position
+	took    atomic.Int64  // nanoseconds of the last sync, 0: it had nothing to do
 	wake    chan struct{} // has an element if there is something to do now
 	end     chan struct{} // closed when the syncer must end
 	done    chan struct{} // closed when it has ended
@@ -135,8 +136,10 @@ func (s *Store) Sync() error {
 		return ErrLost
 	}
 	if end == y.durable.Load() && len(retired) == 0 {
+		y.took.Store(0)
 		return nil
 	}
+	defer func(began time.Time) { y.took.Store(int64(time.Since(began))) }(time.Now())
 	if err := s.syncFiles(retired, file); err != nil {
 		y.give(retired)
 		return err

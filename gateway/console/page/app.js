@@ -2,10 +2,10 @@
 import { render } from 'preact'
 import { signal } from '@preact/signals'
 import { html } from './html.js'
-import { SCREENS, SPANS, view, screen, span, login, unlocked, clock, may, dark, finding, past, heard, follow, go, enter } from './state.js'
-import { CommandLine, Do, open } from './cli.js'
+import { SCREENS, SPANS, view, screen, span, login, unlocked, clock, may, dark, finding, past, heard, chosen, follow, go, enter } from './state.js'
+import { CommandLine, open } from './cli.js'
 import { Glyph, si, millis, bytes, age, exact } from './parts.js'
-import { Now, Field } from './now.js'
+import { Now, Field, Cure } from './now.js'
 import { Cluster } from './cluster.js'
 import { Speed } from './speed.js'
 import { Keys } from './keys.js'
@@ -49,7 +49,7 @@ function Sentence() {
   return html`<section id="say" aria-live="polite" class=${(quiet ? '' : f.level) + (big ? ' big' : '')} style=${{ '--x': f.level == 'bad' ? 'var(--bad)' : 'var(--warn)' }}
       onClick=${big ? undefined : () => go('now')}>
     <span class=${f.level == 'ok' ? 'ok' : ''}><${Glyph} level=${f.level}/></span>
-    <div><h1>${f.say}</h1>${big && html`<div class="more">${f.why}${f.cure && html`<div class="do"><${Do} command=${f.cure}>${f.does}<//><code>${f.cure}</code></div>`}</div>`}</div>
+    <div><h1>${f.say}</h1>${big && html`<div class="more">${f.why}<${Cure} f=${f}/></div>`}</div>
     ${big ? html`<${Field}/>` : html`<div class="vit"><span><${Spark} of="commands"/><b>${si(s.commands)}/s</b></span><span><b>${millis(s.p99)}</b>p99</span>
       <span><${Spark} of="memory"/><b>${bytes(s.memory)}</b></span><span><b>${exact(s.clients)}</b>clients</span></div>`}</section>`
 }
@@ -71,7 +71,7 @@ function App() {
 
 let pressed = 0 // when g was
 addEventListener('keydown', e => {
-  if (e.key == 'Escape') { help.value = false; open.value = false; document.activeElement.blur(); return }
+  if (e.key == 'Escape') { help.value = false; open.value = false; chosen.value = null; document.activeElement.blur(); return }
   if (/INPUT|TEXTAREA|SELECT/.test(e.target.tagName) || e.ctrlKey || e.metaKey || e.altKey) return
   const to = Date.now() - pressed < 1500 && KEYS.find(([k]) => k == 'g ' + e.key)
   pressed = e.key == 'g' ? Date.now() : 0
@@ -81,5 +81,6 @@ addEventListener('keydown', e => {
   if (act) { e.preventDefault(); act() }
 })
 
+document.body.replaceChildren()
 render(html`<${App}/>`, document.body)
 follow()

@@ -20,8 +20,12 @@ export async function say(command) {
 }
 
 /* Do is a button that runs a command, and shows it while it is pointed at. */
-export const Do = ({ command, children, plain }) =>
-  html`<button class=${plain ? '' : 'btn'} data-c=${command} onClick=${e => { e.stopPropagation(); say(command) }}>${children}</button>`
+export const Do = ({ command, children }) =>
+  html`<button class="btn" data-c=${command} onClick=${e => { e.stopPropagation(); say(command) }}>${children}</button>`
+
+/* Draft is a button that puts the beginning of a command into the line, for a person to finish. */
+export const Draft = ({ command, children }) => html`<button class="btn safe" data-c=${command + '…'}
+  onClick=${() => { const box = document.getElementById('cmd'); box.value = command; box.focus() }}>${children}</button>`
 
 function keys(e) {
   const box = e.target

@@ -2,10 +2,11 @@
 import { signal } from '@preact/signals'
 import { html } from './html.js'
 import { view, detail } from './state.js'
-import { Do } from './cli.js'
+import { Do, Draft } from './cli.js'
+import { ToPreview } from './rebalance.js'
 import { Lead, Bar, squares, level, si, bytes, exact, age, plural } from './parts.js'
 
-const CELL = 27, COLUMNS = 16
+const CELL = 27
 const MANY = 8 // nodes, beyond which each is only a small field
 const chosen = signal(0) // the shard that is pointed at
 
@@ -13,14 +14,14 @@ const Legend = () => html`<span>Size is memory, colour is load: idle${[0, 1, 2, 
 
 /* shardField draws shards: pointing at one chooses it, and rings its copies. */
 function ShardField({ list, kind, most, mean }) {
-  const { shards } = view.value
+  const { shards } = view.value, columns = shards.length > 64 ? 16 : 8
   const over = e => {
-    const r = e.currentTarget.getBoundingClientRect(), cell = r.width / COLUMNS
-    const i = list[Math.floor((e.clientY - r.top) / cell) * COLUMNS + Math.floor((e.clientX - r.left) / cell)]
+    const r = e.currentTarget.getBoundingClientRect(), cell = r.width / columns
+    const i = list[Math.floor((e.clientY - r.top) / cell) * columns + Math.floor((e.clientX - r.left) / cell)]
     if (i !== undefined) chosen.value = i
   }
-  return html`<svg class="shards" viewBox=${`0 0 ${CELL * COLUMNS} ${CELL * Math.max(1, Math.ceil(list.length / COLUMNS))}`} onPointerMove=${over}>${
-    squares(list, COLUMNS, CELL, i => [kind(shards[i], mean), Math.sqrt(shards[i].bytes / (most || 1))], list.indexOf(chosen.value))}</svg>`
+  return html`<svg class="shards" viewBox=${`0 0 ${CELL * columns} ${CELL * Math.max(1, Math.ceil(list.length / columns))}`} onPointerMove=${over}>${
+    squares(list, columns, CELL, i => [kind(shards[i], mean), Math.sqrt(shards[i].bytes / (most || 1))], list.indexOf(chosen.value))}</svg>`
 }
 
 const served = (s, mean) => !s.up ? 'w' : s.to ? 'v' : 'l' + level(s.work, mean)
@@ -31,7 +32,7 @@ function NodeColumn({ n, most, mean }) {
   const copied = v.nodes.filter(o => o.copied_by.includes(n.number)), filling = v.nodes.filter(o => o.filled_at.includes(n.number))
   const copies = v.shards.map((_, i) => i).filter(i => copied.some(o => o.number == v.shards[i].owner))
   const about = gone ? `silent${n.age >= 0 ? ' for ' + age(n.age / 1000) + ', figures from then' : ''}` : old ? `figures are ${age(n.age / 1000)} old` :
-    [n.zone && 'zone ' + n.zone, n.witness && 'a witness: it votes, and keeps no keys', n.leads && 'leads the catalog', n.state == 'leaving' && 'hands its shards over'].filter(x => x).join(', ')
+    [n.zone && 'zone ' + n.zone, n.witness && 'a witness: it votes, and keeps no keys', n.leads && 'leads the catalog', n.state == 'leaving' && (own.length ? 'hands its shards over' : 'has handed its shards over')].filter(x => x).join(', ')
   return html`<div class=${'nd' + (gone || old ? ' off' : '')} id=${'node-' + n.number}><h3>${n.name}<span class=${gone ? 'bt' : 'q'}>${about}</span></h3>
     <div class="kv"><span class="q">CPU</span><b>${Math.round(100 * s.cpu / (n.processors || 1))} %</b><${Bar} part=${s.cpu / (n.processors || 1)}/>
     <span class="q">Memory</span><span><b>${bytes(s.memory)}</b> of ${bytes(n.limit)}</span><${Bar} part=${s.memory / (n.limit || 1)}/>
@@ -48,7 +49,7 @@ function Chosen() {
   const slots = 16384 / shards.length
   return html`<div class="nd lo"><h3>Shard ${i}<span class="q">slots ${Math.ceil(i * slots)} to ${Math.ceil((i + 1) * slots) - 1}</span></h3>
     <p>${s.up ? 'Served by ' + owner?.name : 'Not served: ' + (owner?.name || 'its node') + ' does not answer'}${held ? ', copied on ' + held : ', held once'}</p>
-    <p class="q">${exact(s.keys)} keys, ${bytes(s.bytes)}, ${si(s.work)}/s</p></div>`
+    <p class="q">${exact(s.keys)} keys, ${bytes(s.bytes)}, ${si(s.work)}/s</p>${nodes.length > 1 && s.up && html`<div class="do"><${Draft} command=${`TROUPE MOVE ${i} `}>Move it<//></div>`}</div>`
 }
 
 function Catalog() {
@@ -64,10 +65,10 @@ export function Cluster() {
   const wanted = v.nodes.filter(n => !detail.value || n.name.includes(detail.value)), shown = wanted.length ? wanted : v.nodes
   const by = n => v.shards.filter(s => s.owner == n.number)
   return html`<${Lead} say=${say} why=${shown.length > MANY ? 'Busiest first' : why}><${Legend}/><//>
-    ${shown.length > MANY ? html`<div class="mini">${[...shown].sort((a, b) => b.second.cpu - a.second.cpu).map(n => html`<a key=${n.number} href=${'#cluster/' + n.name}><p><b>${n.name}</b>
+    ${shown.length > MANY ? html`<div class="mini">${[...shown].sort((a, b) => (a.state == 'up') - (b.state == 'up') || b.second.cpu - a.second.cpu).map(n => html`<a key=${n.number} href=${'#cluster/' + n.name}><p><b>${n.name}</b>
         <span class=${n.state == 'up' ? 'q' : 'bt'}>${n.state == 'up' ? Math.round(100 * n.second.cpu / (n.processors || 1)) + ' %' : n.state}</span></p>
         <svg viewBox="0 0 152 38">${squares(by(n).slice(0, 16), 8, 19, s => [served(s, mean), Math.sqrt(s.bytes / (most || 1))])}</svg></a>`)}</div>` :
       html`<div class="two" style=${{ gridTemplateColumns: `repeat(${Math.max(Math.min(shown.length, 4), 3)},1fr)` }}>${shown.map(n => html`<${NodeColumn} key=${n.number} n=${n} most=${most} mean=${mean}/>`)}</div>
-      <div class="two lower"><${Chosen}/><${Catalog}/><div class="nd lo"><h3>Shards</h3><p><${Do} command="TROUPE REBALANCE">Rebalance<//></p><p class="q">Spreads them evenly, while they serve</p></div></div>`}
+      <div class="two lower"><${Chosen}/><${Catalog}/><div class="nd lo"><h3>Shards</h3><p>${v.planned.length ? `${v.planned.length} would be better elsewhere` : 'They are spread evenly'}</p><p class="q">They move by themselves, while they serve</p><div class="do"><${ToPreview}/></div></div></div>`}
     <p class="q pad">Add a node: <code>troupe --join ${me?.address.split(':')[0]} --advertise ITS-ADDRESS</code></p>`
 }

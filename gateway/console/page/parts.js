@@ -1,4 +1,5 @@
 // Numbers, names and small pieces that all screens share.
+import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
 
 /* Three digits that matter, one unit. */
@@ -15,6 +16,25 @@ export const time = t => { const d = new Date(t); return [d.getHours(), d.getMin
 /* when is a time today, or the day. */
 export const when = t => new Date(t).toDateString() == new Date().toDateString() ? time(t) :
   Date.now() - t < 6 * 864e5 ? new Date(t).toLocaleDateString('en', { weekday: 'long' }) : new Date(t).toLocaleDateString('en', { day: 'numeric', month: 'short' })
+
+/* every runs f now and every so many seconds, while the screen is open. */
+export const every = (seconds, f) => useEffect(() => { f(); const t = setInterval(f, seconds * 1000); return () => clearInterval(t) }, [])
+
+export const css = name => getComputedStyle(document.documentElement).getPropertyValue('--' + name).trim()
+export const pairs = list => Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]])
+
+/* quote writes a word as redis-cli reads it. */
+export const quote = word => /^[\w:.\-{}@/]+$/.test(word) ? word :
+  '"' + word.replace(/["\\]/g, '\\$&').replace(/[\0-\x1f]/g, c => '\\x' + c.charCodeAt(0).toString(16).padStart(2, '0')) + '"'
+
+export const KeyLink = ({ name, children }) => html`<a class="m key" href=${'#keys/' + encodeURIComponent(name)}>${children || name}</a>`
+/* Share is a bar before a figure in a table. */
+export const Share = ({ part }) => html`<span class="in" style=${{ width: `calc(var(--u) * ${150 * part})` }}></span>`
+
+/* Hot are keys that take much time. */
+export const Hot = ({ hot }) => html`<table id="hot" class="gap"><thead><tr><th><b>Hot keys</b></th><th>Of all time</th><th class="r">A second</th></tr></thead><tbody>${
+  hot.slice(0, 8).map(k => html`<tr key=${k.name}><td><${KeyLink} name=${k.name}/></td><td><${Share} part=${k.part}/>${Math.round(100 * k.part)} %</td><td class="r">${si(k.calls)}</td></tr>`)}
+  ${!hot.length && html`<tr><td class="q" colspan="3">No key stands out.</td></tr>`}</tbody></table>`
 
 /* fig sets the unit of a figure smaller than its digits. */
 export const fig = s => { const [, n, unit] = s.match(/^(\S+) ?(.*)$/); return html`${n} <i>${unit}</i>` }

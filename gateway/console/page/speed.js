@@ -2,16 +2,16 @@
 import { signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
-import { view, past, dark, getJSON, run } from './state.js'
+import { view, past, dark, chosen, getJSON, run } from './state.js'
+import { Draft } from './cli.js'
 import { percentile } from './took.js'
-import { Lead, si, time, millis } from './parts.js'
+import { Lead, Hot, KeyLink, Share, css, pairs, si, time, millis } from './parts.js'
 
 const LEFT = 56, BOTTOM = 30, LOWEST = 1 // of the classes that are shown
-const chosen = signal(null) // [from, to] in Unix seconds: everything below is about that span
+const then = signal(null) // {hot, lines} of the seconds that are chosen
+const by = signal('command')
 const commands = signal([])
 const slow = signal([])
-
-const css = name => getComputedStyle(document.documentElement).getPropertyValue('--' + name).trim()
 
 /* cells adds up the moments of the history for each column of the map. */
 function cells(p, columns) {
@@ -70,7 +70,7 @@ function Heat({ p }) {
   return html`<canvas id="heat" ref=${canvas} aria-label="How long commands took, over time"
     onPointerDown=${e => { start.current = at(e); canvas.current.setPointerCapture(e.pointerId); chosen.value = null }}
     onPointerMove=${e => { if (e.buttons) chosen.value = [Math.min(start.current, at(e)), Math.max(start.current, at(e))] }}
-    onPointerUp=${() => { if (chosen.value && chosen.value[1] - chosen.value[0] < 3) chosen.value = null }}></canvas>`
+    onPointerUp=${() => { if (chosen.value && chosen.value[1] - chosen.value[0] < p.took.length * p.step / 400) chosen.value = null }}></canvas>`
 }
 
 /* shape is a slow command without what differs from call to call: HGETALL user:* */
@@ -79,8 +79,8 @@ const shape = words => [words[0].toUpperCase(), ...words.slice(1, 4).map((w, i) 
 function shapes(list) {
   const all = new Map(), [from, to] = chosen.value || [0, Infinity]
   for (const [, at, micros, words, client, name] of list) {
-    if (at < from - 1 || at > to + 1) continue
-    const key = shape(words), s = all.get(key) || { key, times: 0, longest: 0, by: new Set() }
+    if (at + micros / 1e6 < from - 2 || at > to) continue
+    const key = shape(words), s = all.get(key) || { key, first: words[1], times: 0, longest: 0, by: new Set() }
     s.times++; s.longest = Math.max(s.longest, micros / 1000); s.by.add(name || client.replace(/:\d+$/, ''))
     all.set(key, s)
   }
@@ -101,7 +101,6 @@ function rates(now) {
   before = now
   return list.sort((a, b) => b.busy - a.busy)
 }
-const pairs = list => Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]])
 
 async function ask() {
   const [c, s] = await Promise.all([getJSON('/commands').catch(() => null), run(['SLOWLOG', 'GET', '256'])])
@@ -109,16 +108,43 @@ async function ask() {
   if (!s.failed) slow.value = s.value
 }
 
+/* askThen finds the hot keys and the events of a span. */
+async function askThen(span) {
+  const from = Math.floor(span[0]), to = Math.ceil(span[1])
+  const [hot, lines] = await Promise.all([`/hot?from=${from}&to=${to}`, '/log'].map(path => getJSON(path).catch(() => [])))
+  if (chosen.value == span) then.value = { hot, lines: lines.filter(l => l.at >= from * 1000 && l.at <= to * 1000).slice(0, 12) }
+}
+
+/* What the load can be told by. Nobody times a shard by itself. */
+const BY = {
+  command: () => commands.value.map(c => ({ ...c, name: c.name.toUpperCase() })),
+  node: () => view.value.nodes.map(n => ({ ...n.second, name: n.name, calls: n.second.commands, busy: n.second.cpu })),
+  shard: () => view.value.shards.map((s, i) => ({ name: 'shard ' + i, calls: s.work, busy: s.work })),
+}
+
+function Load() {
+  const list = BY[by.value]().sort((a, b) => b.busy - a.busy), total = list.reduce((sum, c) => sum + c.busy, 0) || 1, timed = by.value != 'shard'
+  return html`<table><thead><tr><th><span class="seg">${Object.keys(BY).map(g => html`<button class=${g == by.value ? 'on' : ''} onClick=${() => { by.value = g }}>${g[0].toUpperCase() + g.slice(1)}</button>`)}</span></th>
+    <th class="r">A second</th><th class="x">Share of ${timed ? 'time' : 'commands'}</th>${timed && html`<th class="r x">p50 ms</th><th class="r">p99 ms</th>`}</tr></thead><tbody>${
+    list.slice(0, 12).map(c => html`<tr key=${c.name}><td class="m">${c.name}</td><td class="r">${si(c.calls)}</td><td class="x"><${Share} part=${c.busy / total}/>${Math.round(100 * c.busy / total)} %</td>
+      ${timed && html`<td class="r x">${c.p50.toFixed(2)}</td><td class="r">${c.p99.toFixed(2)}</td>`}</tr>`)}</tbody></table>`
+}
+
+const Slow = ({ found }) => html`<table id="slow"><thead><tr><th><b>Slow commands</b></th><th class="r">Times</th><th class="r">Longest</th><th class="x">By</th></tr></thead><tbody>${
+  found.map(f => html`<tr key=${f.key}><td><${KeyLink} name=${f.first || ''}>${f.key}<//></td><td class="r">${f.times}</td><td class="r">${millis(f.longest)}</td>
+    <td class="x">${[...f.by].slice(0, 2).join(', ')}${f.by.size > 2 ? ' …' : ''}</td></tr>`)}
+  ${!found.length && html`<tr><td class="q" colspan="4">None took longer than slowlog-log-slower-than.</td></tr>`}</tbody></table>`
+
+const Then = ({ hot, lines }) => html`<div><${Hot} hot=${hot}/><h3 class="gap">What happened then</h3>
+  ${lines.map(l => html`<div class="ev"><span class="q">${time(l.at)}</span><span>${l.say}</span></div>`)}${!lines.length && html`<p class="q">Nothing.</p>`}</div>`
+
 export function Speed() {
+  const span = chosen.value, found = shapes(slow.value)
   useEffect(() => { ask(); const t = setInterval(ask, 2000); return () => { clearInterval(t); chosen.value = null } }, [])
-  const s = view.value.second, list = commands.value, total = list.reduce((sum, c) => sum + c.busy, 0) || 1, found = shapes(slow.value)
-  const say = !s.commands ? 'Nobody asks for anything just now.' : found.length ? `${found[0].key} takes longest.` : 'Nothing is slow.'
-  return html`<${Lead} say=${say} why=${chosen.value ? `${time(chosen.value[0] * 1000)} to ${time(chosen.value[1] * 1000)} only: drag again, or click, to end that` : 'How long commands took. Drag over a spike to see only that'}/>
+  useEffect(() => { then.value = null; const t = span && setTimeout(askThen, 150, span); return () => clearTimeout(t) }, [span]) // once the pointer rests
+  const say = found.length ? `${found[0].key} ${span ? 'took' : 'takes'} longest.` : span ? 'Nothing was slow then.' : view.value.second.commands ? 'Nothing is slow.' : 'Nobody asks for anything just now.'
+  return html`<${Lead} say=${say} why=${span ? `${time(span[0] * 1000)} to ${time(span[1] * 1000)} only: Esc ends that` : 'How long commands took. Drag over a spike to see only that'}>
+      <${Draft} command="CONFIG SET slowlog-log-slower-than ">Set what is slow<//><//>
     ${past.value && html`<${Heat} p=${past.value}/>`}
-    <div class="two halves"><table><thead><tr><th><b>Command</b></th><th class="r">A second</th><th>Share of time</th><th class="r x">p50 ms</th><th class="r">p99 ms</th></tr></thead><tbody>${
-      list.slice(0, 12).map(c => html`<tr key=${c.name}><td class="m">${c.name.toUpperCase()}</td><td class="r">${si(c.calls)}</td>
-        <td><span class="in" style=${{ width: `calc(var(--u) * ${150 * c.busy / total})` }}></span>${Math.round(100 * c.busy / total)} %</td><td class="r x">${c.p50.toFixed(2)}</td><td class="r">${c.p99.toFixed(2)}</td></tr>`)}</tbody></table>
-    <table><thead><tr><th><b>Slow commands</b></th><th class="r">Times</th><th class="r">Longest</th><th class="x">By</th></tr></thead><tbody>${
-      found.map(f => html`<tr key=${f.key}><td class="m">${f.key}</td><td class="r">${f.times}</td><td class="r">${millis(f.longest)}</td><td class="x">${[...f.by].slice(0, 2).join(', ')}${f.by.size > 2 ? ' …' : ''}</td></tr>`)}
-      ${!found.length && html`<tr><td class="q" colspan="4">None took longer than slowlog-log-slower-than.</td></tr>`}</tbody></table></div>`
+    <div class="two halves">${!span ? html`<${Load}/>` : then.value ? html`<${Then} ...${then.value}/>` : html`<div></div>`}<${Slow} found=${found}/></div>`
 }

@@ -11,6 +11,7 @@ export const screen = signal('now')
 export const detail = signal('') // what the screen shows more of, such as a key
 export const span = signal('10 min')
 export const past = signal(null) // {step, from, values, took}, of all nodes together
+export const chosen = signal(null) // [from, to] in Unix seconds, that somebody has dragged over
 export const login = signal('') // what the login says, '': nobody needs to log in
 export const unlocked = signal(0) // until when the page may change things, 0: it may not
 export const clock = signal(Date.now()) // moves once a second
@@ -71,10 +72,9 @@ async function listen() {
 }
 
 function take(v) {
-  const first = !view.value
   view.value = v
   heard.value = Date.now()
-  if (first) load()
+  if (!past.value) load()
   else grow(v)
 }
 
@@ -84,7 +84,7 @@ export async function follow() {
     try { await listen() } catch { /* the next one may answer */ }
     while (login.value) await new Promise(r => setTimeout(r, 100))
     const pages = ['', ...(view.value?.nodes || []).map(n => n.console).filter(a => a)]
-    if (Date.now() - heard.value > SILENT * 4) await new Promise(r => setTimeout(r, 500))
+    await new Promise(r => setTimeout(r, Date.now() - heard.value > SILENT * 4 ? 500 : 20))
     base = pages[next % pages.length]
   }
 }
@@ -126,7 +126,7 @@ addEventListener('hashchange', route)
 route()
 
 effect(() => {
-  document.documentElement.className = dark.value ? 'dark' : ''
+  document.documentElement.className = (dark.value ? 'dark ' : '') + (may.value ? 'may' : '')
   const f = finding.value, sign = { warn: '! ', bad: '✕ ' }[f?.level] || ''
   document.title = sign ? sign + f.say : view.value?.cluster || 'Troupe'
 })

@@ -1,13 +1,10 @@
 // The screens that are tables: clients, work, log, settings.
 import { signal } from '@preact/signals'
-import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
-import { view, run, getJSON } from './state.js'
+import { view, detail, run, getJSON } from './state.js'
 import { Do, say } from './cli.js'
-import { Lead, Bar, bytes, exact, age, when, plural } from './parts.js'
-
-/* every runs f now and every so many seconds, while the screen is open. */
-const every = (seconds, f) => useEffect(() => { f(); const t = setInterval(f, seconds * 1000); return () => clearInterval(t) }, [])
+import { Preview, ToPreview } from './rebalance.js'
+import { Lead, Bar, every, pairs, quote, time, bytes, exact, age, when, plural } from './parts.js'
 
 /* ---------- Clients: who is it? ---------- */
 const clients = signal(null), by = signal('name')
@@ -30,7 +27,8 @@ export function Clients() {
   const most = g => [...g.commands].sort((a, b) => b[1] - a[1]).slice(0, 3).map(([c]) => c.replace('|', ' ').toUpperCase()).join(', ')
   const waiting = shown.reduce((sum, g) => sum + g.unsent, 0)
   return html`<${Lead} say=${plural(list.length, 'client') + '.'} why=${waiting ? `${bytes(waiting)} wait to be read by them` : 'All read what they are sent'}>
-      <span class="seg">By ${Object.keys(GROUPS).map(g => html`<button class=${g == by.value ? 'on' : ''} onClick=${() => { by.value = g }}>${g}</button>`)}</span><//>
+      <span class="seg">By ${Object.keys(GROUPS).map(g => html`<button class=${g == by.value ? 'on' : ''} onClick=${() => { by.value = g }}>${g}</button>`)}</span>
+      <${Do} command="CLIENT PAUSE 10000 WRITE">Pause writes for 10 s<//><//>
     <table><thead><tr><th><b>${by.value[0].toUpperCase() + by.value.slice(1)}</b></th><th class="r">Connections</th><th class="x">From</th><th>Last asked for</th><th class="r x">Unread</th><th class="r x">Idle</th><th></th></tr></thead>
     <tbody>${shown.map(g => html`<tr key=${g.name}><td>${g.name}</td><td class="r">${exact(g.n)}</td><td class="x">${[...g.addresses].slice(0, 3).join(', ')}</td><td class="m">${most(g)}</td>
       <td class="r x">${bytes(g.unsent)}</td><td class="r x">${age(g.idle)}</td><td class="r">${g.n == 1 && html`<${Do} command=${'CLIENT KILL ID ' + g.ids[0]}>Disconnect<//>`}</td></tr>`)}</tbody></table>`
@@ -38,43 +36,60 @@ export function Clients() {
 
 /* ---------- Work: what is it doing, why, until when? ---------- */
 export function Work() {
+  if (detail.value == 'rebalance') return html`<${Preview}/>`
   const { work, events } = view.value
-  const soonest = Math.max(...work.map(w => w.left))
-  return html`<${Lead} say=${!work.length ? 'Nothing is running.' : soonest >= 0 ? `All is done in ${age(soonest)}.` : `${plural(work.length, 'thing')} under way.`} why="">
-      <${Do} command="TROUPE REBALANCE">Rebalance<//><${Do} command="BGSAVE">Save now<//><//>
-    ${work.map(w => html`<div class="wk" key=${w.what}><div><b>${w.what}</b><br/><span class="q">${w.why}</span></div>
-      <div><${Bar} part=${w.part}/><p><span>${w.says}</span><b>${w.left >= 0 ? age(w.left) + ' left' : ''}</b></p></div></div>`)}
-    <table class="gap"><thead><tr><th><b>Done</b></th><th>What</th></tr></thead><tbody>${events.map(e => html`<tr><td class="q">${when(e.at)}</td><td>${e.say}</td></tr>`)}
+  return html`<${Lead} say=${!work.length ? 'Nothing is running.' : work.every(w => w.left >= 0) ? `All is done in ${age(Math.ceil(Math.max(...work.map(w => w.left))))}.` : `${plural(work.length, 'thing')} under way.`} why=${work.length ? '' : view.value.stop[0]}>
+      <${ToPreview}/><${Do} command="BGSAVE">Save now<//><//>
+    ${work.map(w => html`<div class="wk" key=${w.what + w.why}><div><b>${w.what}</b><br/><span class="q">${w.why}</span></div>
+      <div><${Bar} part=${w.part}/><p><span>${w.says}</span><b>${w.left >= 0 ? age(Math.ceil(w.left)) + ' left' : ''}</b></p></div></div>`)}
+    <table class="gap lines"><thead><tr><th><b>Done</b></th><th>What</th></tr></thead><tbody>${events.map(e => html`<tr><td class="q">${when(e.at)}</td><td class="wrap">${e.say}</td></tr>`)}
       ${!events.length && html`<tr><td class="q" colspan="2">Nothing since this node started.</td></tr>`}</tbody></table>`
 }
 
 /* ---------- Log: what happened at 03:12? ---------- */
 const lines = signal([]), word = signal('')
+
+/* download saves the log and the present view in one file, for whoever is to help. */
+function download() {
+  const href = URL.createObjectURL(new Blob([JSON.stringify({ view: view.value, log: lines.value }, null, 1)], { type: 'application/json' }))
+  Object.assign(document.createElement('a'), { href, download: 'troupe-log.json' }).click()
+  URL.revokeObjectURL(href)
+}
+
 export function Log() {
   every(2, async () => { lines.value = await getJSON('/log').catch(() => lines.value) })
-  const shown = lines.value.filter(l => (l.say + l.node + l.more).toLowerCase().includes(word.value.toLowerCase())).slice(0, 500)
-  return html`<${Lead} say=${shown.length == lines.value.length ? 'What all nodes have said.' : `${plural(shown.length, 'line')} with this word.`} why="The latest first">
-      <input class="box" placeholder="Word, node or time" aria-label="Filter" onInput=${e => { word.value = e.target.value }}/><//>
-    <table><tbody>${shown.map(l => html`<tr><td class="q">${when(l.at)}</td><td class="x">${l.node}</td><td class=${{ WARN: 'wt', ERROR: 'bt' }[l.level]}>${{ WARN: 'warning', ERROR: 'error' }[l.level] || ''}</td>
+  const shown = lines.value.filter(l => [time(l.at), l.node, l.say, l.more].join(' ').toLowerCase().includes(word.value.toLowerCase())).slice(0, 500)
+  return html`<${Lead} say=${!word.value ? 'What all nodes have said.' : `${plural(shown.length, 'line')} with this word.`} why="The latest first">
+      <input class="box" placeholder="Word, node or time" aria-label="Filter" value=${word.value} onInput=${e => { word.value = e.target.value }}/><button class="btn safe" onClick=${download}>Download</button><//>
+    <table class="lines"><tbody>${shown.map(l => html`<tr><td class="q">${when(l.at)}</td><td class="x">${l.node}</td><td class=${{ WARN: 'wt', ERROR: 'bt' }[l.level]}>${{ WARN: 'warning', ERROR: 'error' }[l.level] || ''}</td>
       <td class="wrap">${l.say}<br/><span class="q m">${l.more}</span></td></tr>`)}${!shown.length && html`<tr><td class="q">Nothing.</td></tr>`}</tbody></table>`
 }
 
 /* ---------- Settings: how is it set? ---------- */
 const settings = signal([]), filter = signal('')
 async function askSettings() {
-  const r = await run(['CONFIG', 'GET', '*'])
-  if (!r.failed) settings.value = Array.from({ length: r.value.length / 2 }, (_, i) => [r.value[2 * i], r.value[2 * i + 1]]).sort()
+  const [r, about] = await Promise.all([run(['CONFIG', 'GET', '*']), getJSON('/settings').catch(() => ({}))])
+  if (!r.failed) settings.value = pairs(r.value).sort().filter(([name]) => about[name]).map(([name, value]) => ({ name, value, ...about[name] }))
 }
 async function change(name, value) {
-  await say(`CONFIG SET ${name} ${JSON.stringify(value)}`)
+  await say(`CONFIG SET ${name} ${quote(value)}`)
   askSettings()
+}
+
+const differs = s => s.value != s.default
+
+function Setting({ s }) {
+  const secret = /pass|auth$|webhook/.test(s.name)
+  const notes = [differs(s) && 'default: ' + (s.default || 'none'), s.of_node && `of ${view.peek().self} only`, s.fixed && 'fixed while it runs', s.ignored && 'no effect: ' + s.ignored]
+  return html`<tr><td class="m">${differs(s) ? html`<b>${s.name}</b>` : s.name}</td>
+    <td><input class="m" key=${s.value} aria-label=${s.name} type=${secret ? 'password' : 'text'} autocomplete="off" placeholder="none" defaultValue=${s.value} readOnly=${s.fixed}
+      onKeyDown=${e => { if (e.key == 'Enter') change(s.name, e.target.value) }}/></td><td class="q x wrap">${notes.filter(n => n).join('; ')}</td></tr>`
 }
 
 export function Settings() {
   every(10, askSettings)
-  const shown = settings.value.filter(([name]) => name.includes(filter.value))
-  return html`<${Lead} say="These hold for all nodes." why="Change one and press Enter: unlock the page first">
-      <input class="box" placeholder="Part of a name" aria-label="Filter" onInput=${e => { filter.value = e.target.value }}/><//>
-    <table class="settings"><tbody>${shown.map(([name, value]) => html`<tr key=${name}><td class="m">${name}</td>
-      <td><input class="m" aria-label=${name} value=${/pass/.test(name) && value ? '••••••••' : value} onKeyDown=${e => { if (e.key == 'Enter') change(name, e.target.value) }}/></td></tr>`)}</tbody></table>`
+  const shown = settings.value.filter(s => s.name.includes(filter.value)).sort((a, b) => differs(b) - differs(a))
+  return html`<${Lead} say=${`${settings.value.filter(differs).length} of ${settings.value.length} settings differ from their defaults.`} why="Change one and press Enter: all nodes take it">
+      <input class="box" placeholder="Part of a name" aria-label="Filter" value=${filter.value} onInput=${e => { filter.value = e.target.value }}/><${Do} command="CONFIG REWRITE">Write to the file<//><//>
+    <table class="settings"><tbody>${shown.map(s => html`<${Setting} key=${s.name} s=${s}/>`)}</tbody></table>`
 }

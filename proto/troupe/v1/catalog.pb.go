@@ -1397,7 +1397,9 @@ type CatalogMoveBegin struct {
 	// The shard's epoch that the proposer knows.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The identity of the member that it moves to.
-	To            []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	To []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// The reason, for people; 0: somebody has asked for it.
+	Why           uint32 `protobuf:"varint,50,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1451,6 +1453,13 @@ func (x *CatalogMoveBegin) GetTo() []byte {
 		return x.To
 	}
 	return nil
+}
+
+func (x *CatalogMoveBegin) GetWhy() uint32 {
+	if x != nil {
+		return x.Why
+	}
+	return 0
 }
 
 type CatalogMoveCommit struct {
@@ -3155,7 +3164,9 @@ type CatalogShard struct {
 	// The member that is to have it back after its rest.
 	Home uint32 `protobuf:"varint,12,opt,name=home,proto3" json:"home,omitempty"`
 	// Of a bare shard: the processes whose copies have it all the same.
-	Holders       []uint32 `protobuf:"varint,40,rep,packed,name=holders,proto3" json:"holders,omitempty"`
+	Holders []uint32 `protobuf:"varint,40,rep,packed,name=holders,proto3" json:"holders,omitempty"`
+	// The reason of its last move.
+	Why           uint32 `protobuf:"varint,50,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3279,6 +3290,13 @@ func (x *CatalogShard) GetHolders() []uint32 {
 		return x.Holders
 	}
 	return nil
+}
+
+func (x *CatalogShard) GetWhy() uint32 {
+	if x != nil {
+		return x.Why
+	}
+	return 0
 }
 
 // CatalogSnapshot is the whole state. Everything repeated is sorted.
@@ -3749,11 +3767,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12/\n" +
-	"\x06owners\x18\x04 \x03(\v2\x17.troupe.v1.CatalogOwnerR\x06owners\"N\n" +
+	"\x06owners\x18\x04 \x03(\v2\x17.troupe.v1.CatalogOwnerR\x06owners\"`\n" +
 	"\x10CatalogMoveBegin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\fR\x02to\"=\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x10\n" +
+	"\x03why\x182 \x01(\rR\x03why\"=\n" +
 	"\x11CatalogMoveCommit\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\"<\n" +
@@ -3878,7 +3897,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"?\n" +
 	"\vCatalogCopy\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x18\n" +
-	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xb0\x02\n" +
+	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xc2\x02\n" +
 	"\fCatalogShard\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\rR\x05owner\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
@@ -3893,7 +3912,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	" \x01(\rR\x05taken\x12\x12\n" +
 	"\x04bare\x18\v \x01(\bR\x04bare\x12\x12\n" +
 	"\x04home\x18\f \x01(\rR\x04home\x12\x18\n" +
-	"\aholders\x18( \x03(\rR\aholders\"\x84\x06\n" +
+	"\aholders\x18( \x03(\rR\aholders\x12\x10\n" +
+	"\x03why\x182 \x01(\rR\x03why\"\x84\x06\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +

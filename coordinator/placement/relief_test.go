@@ -1,0 +1,42 @@
+package placement
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"pgregory.net/rapid"
+)
+
+// TestReliefEnds: moves for size and moves for work never undo each other, and the busiest member never gets busier.
+func TestReliefEnds(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		members, shards := make([]Member, rapid.IntRange(1, 5).Draw(t, "members")), make([]Shard, 16)
+		for i := range members {
+			members[i].Number = directory.Number(i + 1)
+		}
+		for i := range shards {
+			shards[i] = Shard{Owner: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), Work: rapid.Int64Range(0, 1000).Draw(t, "work")}
+		}
+		apply := func(moves []Move) bool {
+			for _, m := range moves {
+				shards[m.Shard].Owner = m.To
+			}
+			return len(moves) > 0
+		}
+		busiest := func() (most int64) {
+			work := map[directory.Number]int64{}
+			for _, s := range shards {
+				work[s.Owner] += s.Work
+				most = max(most, work[s.Owner])
+			}
+			return most
+		}
+		for apply(Plan(shards, members, 64)) {
+		}
+		for round, before := 0, busiest(); apply(Relief(shards, members, 64, 100)); round, before = round+1, busiest() {
+			if undone := Plan(shards, members, 64); len(undone) > 0 || busiest() > before || round > 100 {
+				t.Fatalf("round %d: the busiest has %d after %d, and Plan wants %v", round, busiest(), before, undone)
+			}
+		}
+	})
+}

@@ -1,0 +1,32 @@
+package console
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// TestDrainHasOneBar: the shards of a node leave one after the other, and the time left is that of all of them.
+func TestDrainHasOneBar(t *testing.T) {
+	var p progress
+	began := time.Now()
+	look := func(second int, sent int64) ([]work, string) { // of four shards with 1,000 keys each
+		st, moving := session.StatusOf(directory.Single(directory.Even(4))), int(sent/1000)
+		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Why: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
+		for i := moving + 1; i < 4; i++ {
+			st.Shards[i].Keys, st.Planned = 1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Why: "evacuate"})
+		}
+		return p.look(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
+	}
+	look(0, 0)
+	if w, _ := look(10, 2000); len(w) != 1 || w[0].Part != 0.5 || w[0].Left != 10 || w[0].Says != "2,000 of 4,000 keys, 200 a second" {
+		t.Errorf("half way: %+v", w)
+	}
+	for second := 15; second < 90; second += 5 {
+		if _, stalled := look(second, 2000); (stalled == "Drain node 1") != (second > 70) {
+			t.Errorf("after %d s: %q has stalled", second, stalled)
+		}
+	}
+}

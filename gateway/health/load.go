@@ -1,0 +1,75 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/figures"
+)
+
+const (
+	// hotPart is which part of all time one key may take, and hotBusy how many processors it must keep busy for anybody to care.
+	hotPart = 0.2
+	hotBusy = 0.1
+	// hotTimes is how many times the mean of all shards one may run.
+	hotTimes = 2
+)
+
+// Hot adds up what the nodes' clients ask for most.
+func Hot(nodes []figures.Node) []figures.Key {
+	var keys []figures.Key
+	busy := 0.0
+	for i := range nodes {
+		keys, busy = append(keys, nodes[i].Hot...), busy+nodes[i].Vitals.Hot
+	}
+	return figures.SumKeys(keys, busy)
+}
+
+func hotKey(c *Cluster) *Finding {
+	hot := Hot(c.Nodes)
+	if len(hot) == 0 || hot[0].Part < hotPart || hot[0].Busy < hotBusy {
+		return nil
+	}
+	k := &hot[0]
+	f := warning("hot_key", fmt.Sprintf("One key takes %.0f %% of all time.", 100*k.Part),
+		fmt.Sprintf("%q is asked for %s times a second. One shard has it, so more nodes do not help: let clients keep it (CLIENT TRACKING), or spread it over several keys.",
+			k.Name, Exact(int64(k.Calls))))
+	f.Key = k.Name
+	return f
+}
+
+func hotShard(c *Cluster) *Finding {
+	var most figures.Shard
+	all := int64(0)
+	for i := range c.Nodes {
+		for _, s := range c.Nodes[i].Shards {
+			if all += s.Rate; s.Rate > most.Rate {
+				most = s
+			}
+		}
+	}
+	mean := float64(all) / float64(max(len(c.Status.Shards), 1))
+	if most.Rate < directory.DefaultRebalanceOps || float64(most.Rate) <= hotTimes*mean || len(c.Nodes) < len(up(c.Status)) || hotKey(c) != nil {
+		return nil
+	}
+	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times its share of the commands.", most.Shard, float64(most.Rate)/mean),
+		"A shard uses one processor at most. Other busy shards move away from its node by themselves. If many keys have the same {tag}, give them different ones.")
+}
+
+func stalled(c *Cluster) *Finding {
+	if c.Stalled == "" {
+		return nil
+	}
+	return warning("stalled", "Some work has made no progress for a minute.",
+		c.Stalled+". It goes on by itself when it can. The log says what it waits for: often a node has no room left.")
+}
+
+func versions(c *Cluster) *Finding {
+	for i := range c.Nodes {
+		if c.Nodes[i].Version != c.Nodes[0].Version {
+			return warning("versions", "The nodes are of different versions.",
+				"That works while you upgrade them one after the other. New commands are there once all have them.")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// Message is one that subscribers of a channel get.
+type Message struct{ Channel, Text string }
+
+// Sentinel returns what Redis Sentinel would publish between two states of the catalog, in its words. Each node is a
+// master under its own name.
+func Sentinel(before, d *directory.Directory) (all []Message) {
+	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
+		return nil
+	}
+	tell := func(m *directory.Member, channels ...string) {
+		for _, c := range channels {
+			all = append(all, Message{c, fmt.Sprintf("master %s %s %d", m.Name, m.Host, m.ClientPort)})
+		}
+	}
+	for i := range d.Members {
+		m := &d.Members[i]
+		was := before.Member(m.Number)
+		if was == nil {
+			continue
+		}
+		if was.State != directory.Down && m.State == directory.Down {
+			tell(m, "+sdown", "+odown")
+		}
+		for _, t := range d.Takeovers {
+			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Takeovers, t) {
+				tell(was, "+failover-end")
+				all = append(all, Message{"+switch-master", fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
+			}
+		}
+		if was.Incarnation != m.Incarnation {
+			tell(m, "+reboot")
+		}
+		if was.State == directory.Down && m.State != directory.Down {
+			tell(m, "-sdown", "-odown")
+		}
+	}
+	return all
+}

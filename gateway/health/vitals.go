@@ -1,0 +1,159 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/figures"
+)
+
+// From where on somebody should look at a node.
+const (
+	fullShare = 0.8 // of its memory, its disk, its clients
+	fullSoon  = 2 * time.Hour
+	slowTimes = 3    // the usual 99th percentile
+	leastSlow = 2    // milliseconds: nobody feels less
+	maxSync   = 100  // milliseconds
+	maxUnread = 16e6 // bytes of one client's output
+	maxValue  = 64e6 // bytes
+	certSoon  = 30 * 24 * time.Hour
+)
+
+// patient is one node that is judged.
+type patient struct {
+	*figures.Node
+	name string
+	last figures.Values // of its last second
+}
+
+// ofNodes makes a check that finds what look finds at the first node that has it.
+func ofNodes(look func(*patient) *Finding) func(*Cluster) *Finding {
+	return func(c *Cluster) *Finding {
+		for i := range c.Nodes {
+			p := patient{Node: &c.Nodes[i], name: NameOf(c.Status, directory.Number(c.Nodes[i].Number))}
+			if last := p.Past.Last(); last != nil {
+				p.last = last.Values
+			}
+			if f := look(&p); f != nil {
+				return f
+			}
+		}
+		return nil
+	}
+}
+
+func warning(name, say, why string) *Finding {
+	return &Finding{Name: name, Level: Warn, Say: say, Why: why}
+}
+
+// cured adds the command that helps, and what its button says.
+func (f *Finding) cured(does, cure string) *Finding {
+	f.Does, f.Cure = does, cure
+	return f
+}
+
+func memory(p *patient) *Finding {
+	const why = "When it is full it evicts keys or refuses writes, as maxmemory-policy says. Another node takes a part of its keys: start one."
+	used, limit := float64(p.last[figures.Memory]), float64(cmp.Or(p.Limit, p.Machine))
+	switch {
+	case limit == 0 || p.Vitals.Evicts:
+	case used >= fullShare*limit:
+		return warning("memory", fmt.Sprintf("%s has used %.0f %% of its memory.", p.name, 100*used/limit), why)
+	case used+p.Vitals.Growth*fullSoon.Seconds() > limit:
+		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, Span(int64((limit-used)/p.Vitals.Growth))), why)
+	}
+	return nil
+}
+
+func slow(p *patient) *Finding {
+	v := &p.Vitals
+	if v.Usual == nil || v.Usual.P99[1] == 0 || v.P99 < max(leastSlow, slowTimes*v.Usual.P99[1]) {
+		return nil
+	}
+	return warning("slow", p.name+" is slower than usual.",
+		fmt.Sprintf("For 30 s one command in a hundred has taken %.1f ms or longer. Up to %.2f ms is usual.", v.P99, v.Usual.P99[1])).
+		cured("Show slow commands", "SLOWLOG GET")
+}
+
+func clients(p *patient) *Finding {
+	has, most := int64(p.last[figures.Clients]), int64(p.Vitals.MaxClients)
+	if most == 0 || float64(has) <= fullShare*float64(most) {
+		return nil
+	}
+	return warning("clients", fmt.Sprintf("%s has %s of at most %s clients.", p.name, Exact(has), Exact(most)),
+		"More are refused. Look for a program that does not close its connections, or allow more.").
+		cured("Allow twice as many", fmt.Sprint("CONFIG SET maxclients ", 2*most))
+}
+
+func unread(p *patient) *Finding {
+	if p.Vitals.Unsent < maxUnread {
+		return nil
+	}
+	return warning("unread", fmt.Sprintf("A client of %s has not read %d MB.", p.name, p.Vitals.Unsent/1e6),
+		"That takes the node's memory. It is the client with the largest omem: let it read faster, or disconnect it.").cured("Show clients", "CLIENT LIST")
+}
+
+func diskFull(p *patient) *Finding {
+	if !p.Vitals.DiskFull {
+		return nil
+	}
+	return &Finding{Name: "disk_full", Level: Bad, Say: p.name + " refuses writes: its disk takes no more.",
+		Why: "Reads are answered. Make room on that disk, and writes go on by themselves."}
+}
+
+func disk(p *patient) *Finding {
+	if p.Vitals.Disk <= fullShare || p.Vitals.DiskFull {
+		return nil
+	}
+	return warning("disk", fmt.Sprintf("The disk of %s is %.0f %% full.", p.name, 100*p.Vitals.Disk),
+		"When it is full the node refuses writes. Make room there, or start another node, which takes a part of its keys.")
+}
+
+func slowDisk(p *patient) *Finding {
+	if p.Vitals.Sync <= maxSync {
+		return nil
+	}
+	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.Sync),
+		"With appendfsync always each write waits for that; otherwise a loss of power loses that much more. Look at what else uses the disk.")
+}
+
+func saveFailed(p *patient) *Finding {
+	if !p.Vitals.SaveFailed {
+		return nil
+	}
+	return warning("save_failed", "The keys could not be saved.",
+		"The log says why. With save points and stop-writes-on-bgsave-error, writes are refused until a save succeeds.").cured("Save again", "BGSAVE")
+}
+
+func certificate(p *patient) *Finding {
+	left := p.Vitals.CertEnds - p.At
+	if p.Vitals.CertEnds == 0 || left > certSoon.Milliseconds() {
+		return nil
+	}
+	when := "has expired"
+	if left > 0 {
+		when = "expires in " + Span(left/1000)
+	}
+	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", p.name, when),
+		"Other nodes do not connect to a node whose certificate has expired. Replace the files of --tls-cert and --tls-key: no restart is needed.")
+}
+
+func bigKey(p *patient) *Finding {
+	k := &p.Vitals.Largest
+	if k.Bytes <= maxValue {
+		return nil
+	}
+	f := warning("big_key", fmt.Sprintf("One key takes %s MB.", Exact(k.Bytes/1e6)),
+		fmt.Sprintf("%q cannot be spread over nodes, and who reads all of it waits long. Split it over several keys.", k.Name))
+	f.Key = k.Name
+	return f
+}
+
+func defects(p *patient) *Finding {
+	if p.Vitals.Panics == 0 {
+		return nil
+	}
+	return warning("defect", p.name+" has met a defect of Troupe, and goes on.", "A command was answered with an error. Please report it, with the node's log.")
+}

@@ -1,0 +1,88 @@
+package metrics
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// panel is a chart of Grafana. In its query, {} stands for the nodes that are chosen and [] for the span of a rate.
+type panel struct{ title, unit, legend, query string }
+
+// overview are the charts that the dashboard opens with. Below them it has one for each metric of the table.
+var overview = []panel{
+	{"Alerts", "none", "{{name}}", `max by (name) (troupe_alert{}) or on () label_replace(vector(0), "name", "none", "", "")`},
+	{"Nodes", "none", "{{state}}", `max by (state) (troupe_nodes{})`},
+	{"Nodes that have each key", "none", "at least", `min(troupe_copies_in_sync{})`},
+	{"Commands", "ops", "{{cmd}}", `topk(10, sum by (cmd) (rate(redis_commands_total{}[])))`},
+	{"Latency, 99th percentile", "s", "{{instance}}", `histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
+	{"Memory in use", "percentunit", "{{instance}}", `redis_memory_used_bytes{} / redis_memory_max_bytes{}`},
+	{"Busiest shards", "ops", "shard {{shard}}", `topk(10, sum by (shard) (rate(troupe_shard_commands_total{}[])))`},
+	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
+	{"Shards on their way", "none", "from {{instance}}", `troupe_moves_running{}`},
+}
+
+// panel returns the chart of a metric whose name has a prefix.
+func (m *metric) panel(prefix string) panel {
+	p := panel{m.help, "short", "{{instance}}", prefix + m.name + "{}"}
+	if strings.Contains(m.name, "_bytes") {
+		p.unit = "decbytes"
+	}
+	if m.kind == counter {
+		p.title, p.query = m.help+", a second", "rate("+p.query+"[])"
+	}
+	return p
+}
+
+type object = map[string]any
+
+// The grid of a dashboard is 24 wide.
+const panelsInRow, panelWidth, panelHeight = 3, 8, 8
+
+var source = object{"type": "prometheus", "uid": "${source}"}
+
+// at returns the panel as Grafana has it, at a place of the grid.
+func (p *panel) at(place int) object {
+	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]", "[$__rate_interval]").Replace(p.query)
+	return object{
+		"id": place + 1, "type": "timeseries", "title": p.title, "datasource": source,
+		"gridPos":     object{"x": place % panelsInRow * panelWidth, "y": place / panelsInRow * panelHeight, "w": panelWidth, "h": panelHeight},
+		"fieldConfig": object{"defaults": object{"unit": p.unit}},
+		"targets":     []object{{"refId": "A", "expr": query, "legendFormat": p.legend}},
+	}
+}
+
+// Dashboard writes a dashboard that Grafana imports, as JSON.
+func Dashboard(w io.Writer) error {
+	var panels, folded []object
+	for i := range overview {
+		panels = append(panels, overview[i].at(i))
+	}
+	fold := func(prefix string, table []metric) {
+		for i := range table {
+			p := table[i].panel(prefix)
+			o := p.at(len(overview) + panelsInRow + len(folded))
+			o["title"], o["description"] = prefix+table[i].name, p.title
+			folded = append(folded, o)
+		}
+	}
+	fold("troupe_", own)
+	fold("redis_", fields)
+	panels = append(panels, object{
+		"id": len(overview) + 1, "type": "row", "title": "All figures of INFO", "collapsed": true, "panels": folded,
+		"gridPos": object{"x": 0, "y": len(overview) / panelsInRow * panelHeight, "w": panelsInRow * panelWidth, "h": 1},
+	})
+	variable := func(label, among string, many bool) object {
+		return object{"name": label, "type": "query", "datasource": source, "refresh": 2, "multi": many, "includeAll": many,
+			"query": fmt.Sprintf("label_values(troupe_build_info%s, %s)", among, label)}
+	}
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(object{
+		"title": "Troupe", "uid": "troupe", "schemaVersion": 39, "refresh": "30s", "time": object{"from": "now-1h", "to": "now"}, "panels": panels,
+		"templating": object{"list": []object{
+			{"name": "source", "type": "datasource", "query": "prometheus"}, variable("job", "", false), variable("instance", `{job="$job"}`, true),
+		}},
+	})
+}
