@@ -46,6 +46,11 @@ func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func
 	n.launch(c)
 }
 
+// SubmitOn is Submit on an event loop, which drives the saga. So its first orders leave before the loop's later commands do.
+func (n *Coordinators) SubmitOn(d Driver, call *saga.Call, done func()) {
+	n.launch(&instance{n: n, id: n.env.NewID(call.Now), call: call, done: done, driven: driven{driver: d}})
+}
+
 // launch begins a saga that a loop drives.
 func (n *Coordinators) launch(c *instance) {
 	n.env.Renew(&c.coordinator, c.id, c.call, c)
@@ -153,7 +158,10 @@ func (c *instance) Leave() {
 		return
 	}
 	d, ticket, call := c.driver, c.ticket, c.call
-	done := func() { d.Post(func() { d.Done(ticket, call.Out.Buf) }) }
+	done := c.done
+	if done == nil {
+		done = func() { d.Post(func() { d.Done(ticket, call.Out.Buf) }) }
+	}
 	left := &instance{n: c.n, id: c.n.env.NewID(call.Now), call: call, done: done}
 	left.ticket = ticket
 	c.n.start(left, nil)

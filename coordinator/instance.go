@@ -14,7 +14,7 @@ type instance struct {
 	id          engine.SagaID
 	call        *saga.Call
 	coordinator saga.Coordinator
-	done        func()            // called at the end, unless a loop drives the saga
+	done        func()            // called at the end; nil: the driver takes the reply
 	tell        func(message any) // to the actor that runs it, nil: there is none; guarded by n.mu
 	early       []any             // messages that came before tell was set, guarded by n.mu
 	beats       int               // ticks of the node since the saga began, guarded by n.mu
@@ -154,7 +154,7 @@ func (c *instance) Blocked(b *saga.Blocked) { c.blocked = b }
 
 // Reply implements saga.Port.
 func (c *instance) Reply(out *reply.Writer, deferred []func()) {
-	if c.driver != nil && len(deferred) == 0 {
+	if c.done == nil && len(deferred) == 0 {
 		c.finish(c.driver, out.Buf)
 		return
 	}
@@ -172,7 +172,7 @@ func (c *instance) Reply(out *reply.Writer, deferred []func()) {
 		return
 	}
 	done := c.done
-	if d, ticket, call := c.driver, c.ticket, c.call; d != nil {
+	if d, ticket, call := c.driver, c.ticket, c.call; done == nil {
 		done = func() { d.Done(ticket, call.Out.Buf) }
 	}
 	c.call.Post(func() {

@@ -180,3 +180,28 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 		}
 	}
 }
+
+// A client names its queues by priority. If a transaction fills all of them, it is served from the first, whichever node wakes it.
+func TestBlockedKeepTheirPriorities(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	for round := range 24 {
+		keys := []string{fmt.Sprint("high", round), fmt.Sprint("usual", round), fmt.Sprint("low", round)}
+		at, got := clients[round%3], make(chan []string)
+		go func() { got <- at.BLPop(ctx, 20*time.Second, keys...).Val() }()
+		for info(t, at, "blocked_clients") == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {
+			for _, key := range keys {
+				p.LPush(ctx, key, "job")
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if v := <-got; len(v) == 0 || v[0] != keys[0] {
+			t.Errorf("served with %q, not from %s", v, keys[0])
+		}
+	}
+}

@@ -64,7 +64,7 @@ func (p *listPop) args(key []byte) [][]byte {
 
 // try pops, or writes the error, and tells whether it has replied.
 func (p *listPop) try(t *saga.Tx) bool {
-	start, keys := len(t.Out.Buf), t.Way().WokenFirst(p.keys)
+	start, keys := len(t.Out.Buf), p.keys
 	if len(keys) > 1 && t.Way().Travels() {
 		key, refused := firstFilled(t, keys, "llen")
 		if key != nil {

@@ -76,7 +76,7 @@ type zsetPop struct {
 // now replies with what the first key that is there gives, or with its error. It
 // tells whether it has replied.
 func (p *zsetPop) now(t *saga.Tx) bool {
-	key, refused := firstFilled(t, t.Way().WokenFirst(p.keys), "zcard")
+	key, refused := firstFilled(t, p.keys, "zcard")
 	if key != nil {
 		t.Last(saga.Step{Cmd: t.Find(p.step), Args: p.args(key), Key: 1})
 	}

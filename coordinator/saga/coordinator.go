@@ -149,7 +149,6 @@ func (c *Coordinator) begin() {
 	}
 	about := &c.env.commands[c.call.Cmd.ID]
 	c.run = c.env.start(c.call, c.leaver != nil, c.env.NewWorkspace != nil && about.Workspace && c.handed == nil && !c.misled)
-	c.run.tx.handed = c.handed
 	c.shares = c.env.sharing(c.call)
 	f := c.env.newFootprint()
 	f.collect(c.call)

@@ -169,8 +169,7 @@ type Tx struct {
 	buffers
 	deferred []func()
 	scripting
-	then   Queued // see Then
-	handed *Handed
+	then Queued // see Then
 }
 
 // scripting is what a Tx knows of the script that it runs.

@@ -57,11 +57,3 @@ func (w Way) Long(n int) bool {
 	w.LeaveGroup()
 	return !w.Mixed()
 }
-
-// WokenFirst puts the key that has woken a blocked call before keys, as the call is to be served from that one.
-func (w Way) WokenFirst(keys [][]byte) [][]byte {
-	if h := w.t.handed; h != nil && h.DB == w.t.DB {
-		return append([][]byte{h.Key}, keys...)
-	}
-	return keys
-}

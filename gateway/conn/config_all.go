@@ -93,9 +93,9 @@ func bytesOf(words []string) [][]byte {
 
 // configResetstat clears the counters of all nodes.
 func configResetstat(s *session.Session, r *session.LocalCall) {
+	s.FlushStats()
+	resetHere(s.Server) // before this call is counted, which stays as in Redis
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		s.FlushStats()
-		resetHere(s.Server)
 		if silent := s.Server.Silent(a); silent != "" {
 			r.Out.Error(errSilent(silent, "its counters go on"))
 			return

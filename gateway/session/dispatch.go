@@ -151,7 +151,12 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 		own.Block = func(why *saga.Blocked) { await(s, own.Now, own, why) }
 	}
 	s.Conn.Pause()
-	s.Server.Sagas.Submit(own, func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) })
+	done := func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) }
+	if call.Block != nil && s.w.loop != nil && s.Server.Env.Hurries(call) {
+		s.Server.Sagas.SubmitOn((*driver)(&s.inflight), own, done)
+		return
+	}
+	s.Server.Sagas.Submit(own, done)
 }
 
 // prepare fills in the session's part of a call.
