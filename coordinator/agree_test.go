@@ -70,7 +70,7 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 		t.Fatal(err)
 	}
 	covered := map[string]bool{}
-	sa, sb := &script{rig: a, run: runA}, &script{rig: b, run: runB}
+	sa, sb := &player{rig: a, run: runA}, &player{rig: b, run: runB}
 	for number, line := range strings.Split(string(text), "\n") {
 		words := split(t, line)
 		if len(words) == 0 {
@@ -120,8 +120,8 @@ func split(t *testing.T, line string) (words []string) {
 	return words
 }
 
-// script is a connection that runs lines.
-type script struct {
+// player is a connection that runs lines.
+type player struct {
 	*rig
 	run     func(*saga.Call) string
 	queue   [][]string
@@ -129,7 +129,7 @@ type script struct {
 	watches []saga.Watch
 }
 
-func (s *script) line(words []string) string {
+func (s *player) line(words []string) string {
 	s.t.Helper()
 	switch words[0] {
 	case "MULTI":
@@ -160,7 +160,7 @@ func (s *script) line(words []string) string {
 }
 
 // after adds what blocked clients were answered because of a line.
-func (s *script) after(out string) string {
+func (s *player) after(out string) string {
 	s.settle()
 	for {
 		select {
@@ -172,7 +172,7 @@ func (s *script) after(out string) string {
 	}
 }
 
-func (s *script) watch(words []string) {
+func (s *player) watch(words []string) {
 	out := &reply.Writer{}
 	call := &saga.Call{Cmd: s.node.Env.Find(saga.WatchName), Args: toArgs(words), DB: s.db, Now: s.now, Out: out}
 	s.run(call)
@@ -184,7 +184,7 @@ func (s *script) watch(words []string) {
 	}
 }
 
-func (s *script) unwatch() {
+func (s *player) unwatch() {
 	for _, w := range s.watches {
 		s.on(s.node.Env.ShardOf(w.Key), func(e *engine.Engine) {
 			var k keyspace.Key

@@ -21,7 +21,7 @@ func runSeen(s *Session, info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	if s.run(info, args); info.Row == &execRow && s.Conn.Paused() {
+	if s.run(info, args); info.Row == &execRow && s.Conn.Paused() && s.Replies.len() == 0 { // the commands of one in flight were shown
 		s.router.unseen = shown
 		return
 	}

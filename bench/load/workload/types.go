@@ -10,12 +10,11 @@ import (
 const (
 	// rangeLength is how many elements the workloads of ranges read, and readLength those of streams.
 	rangeLength, readLength = 100, 10
-	// The workloads of large values have values of these sizes.
-	smallSet, largeSet, largeZset, sortedKeys, largeString = 1000, 100_000, 10_000, 10_000, 1 << 20
 )
 
 // types are the workloads that compare what each type of value costs. "all" does not include them.
-func types(shape Shape) []Workload {
+// Without filled the large values are empty, which is much quicker.
+func types(shape Shape, filled bool) []Workload {
 	value := shape.Value()
 	key := func(name string) string { return name + ":" + SamePlaceholder }
 	member := "m:" + MemberPlaceholder
@@ -61,11 +60,15 @@ func types(shape Shape) []Workload {
 			w.Key = w.Request[0][1]
 		}
 	}
-	return append(all, large(shape)...)
+	return append(all, large(shape, filled)...)
 }
 
 // large are the workloads of commands on large values, of which there is one each.
-func large(shape Shape) []Workload {
+func large(shape Shape, filled bool) []Workload {
+	var smallSet, largeSet, largeZset, sortedKeys, largeString int
+	if filled {
+		smallSet, largeSet, largeZset, sortedKeys, largeString = 1000, 100_000, 10_000, 10_000, 1<<20
+	}
 	value := shape.Value()
 	once := func(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
 	sets := func(command, key string, n, from int, of func(int) []string) []string {

@@ -3,6 +3,7 @@ package workload
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -108,7 +109,7 @@ type Workload struct {
 func Names() []string { return namesOf(suite(Shape{Keys: 1, Collections: 1})) }
 
 // TypeNames lists the workloads that compare what each type of value costs.
-func TypeNames() []string { return namesOf(types(Shape{Keys: 1, Collections: 1})) }
+func TypeNames() []string { return namesOf(types(Shape{Keys: 1, Collections: 1}, false)) }
 
 func namesOf(all []Workload) []string {
 	names := make([]string, len(all))
@@ -120,7 +121,7 @@ func namesOf(all []Workload) []string {
 
 // ByName returns the workload for a shape. Names are case-insensitive.
 func ByName(name string, shape Shape) (Workload, error) {
-	for _, w := range append(suite(shape), types(shape)...) {
+	for _, w := range append(suite(shape), types(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
