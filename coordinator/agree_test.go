@@ -69,6 +69,13 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, r := range []*rig{a, b} {
+		set, err := r.node.Env.Scripts.ReadLibraries([]string{agreeLibrary})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.node.Env.Scripts.SetFunctions(1, set)
+	}
 	covered := map[string]bool{}
 	sa, sb := &player{rig: a, run: runA}, &player{rig: b, run: runB}
 	for number, line := range strings.Split(string(text), "\n") {
@@ -243,3 +250,8 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 	}
 	return fmt.Sprintf("%d %q %v %d %s", db, key, kind, expiry, value)
 }
+
+// agreeLibrary has the functions that testdata/agree.txt calls.
+const agreeLibrary = `#!lua name=agree
+redis.register_function('pay', function(keys, args) return {redis.call('DECRBY', keys[1], args[1]), redis.call('INCRBY', keys[2], args[1])} end)
+redis.register_function{function_name='look', flags={'no-writes'}, callback=function(keys) return redis.call('MGET', keys[1], 'payee') end}`
