@@ -142,7 +142,7 @@ func (r *rig) inline(call *saga.Call) string {
 // submit runs a call by messages.
 func (r *rig) submit(call *saga.Call) string {
 	done := make(chan struct{})
-	r.sagas.Submit(call, func() { close(done) })
+	r.sagas.Submit(nil, call, func() { close(done) })
 	select {
 	case <-done:
 	case <-time.After(patience):

@@ -34,8 +34,16 @@ const maxFailed = 4096
 // Submit carries out a call, which must own its memory (Call.Own) and have Post.
 // It calls done once, on any goroutine, when the reply is in call.Out. If call.Block
 // was called the reply is empty: the client is answered through that.
-func (n *Coordinators) Submit(call *saga.Call, done func()) {
-	n.start(&instance{n: n, id: n.env.NewID(call.Now), call: call, done: done}, nil)
+//
+// With a Driver the caller's event loop drives the saga, so that its first orders leave before the loop's later commands
+// do. With nil an actor does.
+func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
+	c := &instance{n: n, id: n.env.NewID(call.Now), call: call, done: done}
+	if c.driver = d; d != nil {
+		n.launch(c)
+		return
+	}
+	n.start(c, nil)
 }
 
 // Handoff returns the function Handoff of a blocked call's waiter. When one of its keys

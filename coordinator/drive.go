@@ -46,11 +46,6 @@ func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func
 	n.launch(c)
 }
 
-// SubmitOn is Submit on an event loop, which drives the saga. So its first orders leave before the loop's later commands do.
-func (n *Coordinators) SubmitOn(d Driver, call *saga.Call, done func()) {
-	n.launch(&instance{n: n, id: n.env.NewID(call.Now), call: call, done: done, driven: driven{driver: d}})
-}
-
 // launch begins a saga that a loop drives.
 func (n *Coordinators) launch(c *instance) {
 	n.env.Renew(&c.coordinator, c.id, c.call, c)

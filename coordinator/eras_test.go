@@ -24,7 +24,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 			d.Members[2].State = directory.Up
 			r.node.Follow(&d)
 			done := make(chan struct{})
-			r.sagas.Submit(r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
+			r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
 			var runs []*engine.Order
 			for len(runs) < 2 {
 				runs = append(runs, p.sent()...)

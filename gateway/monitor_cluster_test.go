@@ -71,10 +71,10 @@ func TestMonitorOfAllNodes(t *testing.T) {
 		if got := all(2); got != want {
 			t.Errorf("of a script it shows\n%s\nwant\n%s", got, want)
 		}
-		tx := clients[2].TxPipeline()
-		tx.Exists(ctx, key)
-		if _, err := tx.Exec(ctx); err != nil {
-			t.Fatal(err)
+		for _, words := range [][]any{{"multi"}, {"exists", key}, {"exec"}} {
+			if err := clients[2].Do(ctx, words...).Err(); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if got := all(3); !strings.Contains(got, `"exec"`) {
 			t.Errorf("of a transaction it shows\n%s", got)

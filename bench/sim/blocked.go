@@ -53,7 +53,7 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 		}
 	}
 	b.Waiter.Done = func(out []byte) { c.served(o, string(out)) }
-	if b.Resume || p.abroad(b.Keys) {
+	if b.Resume || p.remote(b.Keys) {
 		served := o.resumed(p)
 		again := c.w.call(served, call.Cmd)
 		again.Post = call.Post
@@ -79,8 +79,8 @@ func (c *client) blockTime() int64 {
 	return c.w.rng.Int64N(blockMost)
 }
 
-// abroad tells whether one of the keys is on another node.
-func (p *process) abroad(keys [][]byte) bool {
+// remote tells whether one of the keys is on another node.
+func (p *process) remote(keys [][]byte) bool {
 	d := p.env.Where.Load()
 	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.Mine(p.env.ShardOf(key)) })
 }

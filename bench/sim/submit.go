@@ -15,7 +15,7 @@ func (p *process) submit(o *op, call *saga.Call) {
 	call.Post = func(f func()) { p.after(p.w.delay(), f) }
 	if call.Block != nil || !p.env.Hurries(call) || p.w.rng.IntN(3) == 0 {
 		p.submitted[call] = o
-		p.sagas.Submit(call, func() { p.replied(o, string(call.Out.Buf)) })
+		p.sagas.Submit(nil, call, func() { p.replied(o, string(call.Out.Buf)) })
 		return
 	}
 	p.lastTicket++

@@ -33,8 +33,8 @@ func copyOf(t *saga.Tx, answer []byte) copied {
 
 // putSlices gives the large value of a key to another one, in a database.
 func putSlices(t *saga.Tx, from []byte, db int, to []byte, event string) {
-	home := t.DB
-	defer func() { t.DB = home }()
+	selected := t.DB
+	defer func() { t.DB = selected }()
 	for place, into := []byte{}, num.AppendInt(nil, int64(db)); ; {
 		_, rest := reply.Parse(brief(t, "~part", nil, from, place, into, to))
 		ops, rest := reply.Parse(rest)
@@ -46,7 +46,7 @@ func putSlices(t *saga.Tx, from []byte, db int, to []byte, event string) {
 		}
 		t.DB = db
 		brief(t, "~fill", args...)
-		if t.DB = home; len(place) == 0 {
+		if t.DB = selected; len(place) == 0 {
 			return
 		}
 	}

@@ -268,9 +268,9 @@ func readCopy(t *saga.Tx, from []byte, db int, to []byte, look bool) (value copi
 // presentIn is present for another database; it brings the key there into the
 // saga.
 func presentIn(t *saga.Tx, db int, key []byte) bool {
-	home := t.DB
+	selected := t.DB
 	t.DB = db
-	defer func() { t.DB = home }()
+	defer func() { t.DB = selected }()
 	return present(t, key)
 }
 
@@ -371,10 +371,10 @@ func copyKey(t *saga.Tx) {
 		return
 	}
 	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("copy_to")}, Key: 1}}
-	if home := t.DB; db != home {
+	if selected := t.DB; db != selected {
 		t.DB = db
 		t.Do(put)
-		t.DB = home
+		t.DB = selected
 	} else {
 		t.Finish(put)
 	}

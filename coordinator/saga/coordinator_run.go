@@ -86,6 +86,7 @@ func restart(e *Env, r *run, call *Call, hurries, withWorkspace bool) {
 		defer r.endWorkspace()
 		r.yield = yield
 		if withWorkspace {
+			growStack(0)
 			r.fetch()
 		}
 		e.programs[call.Cmd.ID](&r.tx)
@@ -154,4 +155,13 @@ func (r *run) held(*Tx) []*shard.Handle { return nil }
 func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
 	r.ask = func() { r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t) }
 	r.want()
+}
+
+// growStack gives a new goroutine the stack that a script needs. To let it grow step by step inside the interpreter, where each
+// frame has to be adjusted, took a twelfth of the CPU of EVAL over nodes.
+//
+//go:noinline
+func growStack(i int) byte {
+	var room [10 << 10]byte
+	return room[i]
 }

@@ -31,7 +31,7 @@ func transaction(t *Tx) {
 		return
 	}
 	defer t.UseFunctions(nil)
-	home := t.DB
+	selected := t.DB
 	t.Out.Array(len(t.Call.Queue))
 	for queue := t.Call.Queue; len(queue) > 0; {
 		steps := singles(t, queue)
@@ -42,7 +42,7 @@ func transaction(t *Tx) {
 		}
 		queue = queue[max(len(steps), 1):]
 	}
-	if db := t.DB; db != home && t.Call.Selected != nil {
+	if db := t.DB; db != selected && t.Call.Selected != nil {
 		t.Defer(func() { t.Call.Selected(db) })
 	}
 }
@@ -87,8 +87,8 @@ func unchanged(t *Tx, watches []Watch) bool {
 	if len(watches) == 0 {
 		return true
 	}
-	home := t.DB
-	defer func() { t.DB = home }()
+	selected := t.DB
+	defer func() { t.DB = selected }()
 	cmd := t.Find("~unchanged")
 	for len(watches) > 0 {
 		// Steps run in one database at a time.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -151,12 +152,11 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 		own.Block = func(why *saga.Blocked) { await(s, own.Now, own, why) }
 	}
 	s.Conn.Pause()
-	done := func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) }
+	var loop coordinator.Driver
 	if call.Block != nil && s.w.loop != nil && s.Server.Env.Hurries(call) {
-		s.Server.Sagas.SubmitOn((*driver)(&s.inflight), own, done)
-		return
+		loop = (*driver)(&s.inflight)
 	}
-	s.Server.Sagas.Submit(own, done)
+	s.Server.Sagas.Submit(loop, own, func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) })
 }
 
 // prepare fills in the session's part of a call.

@@ -176,7 +176,7 @@ func Do(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },
 	}
 	done := make(chan struct{})
-	srv.Sagas.Submit(call, func() { close(done) })
+	srv.Sagas.Submit(nil, call, func() { close(done) })
 	select {
 	case <-done:
 	case <-ctx.Done():

@@ -54,7 +54,7 @@ func rerun(waits []*blocking) {
 		}
 		b.withdraw()
 		b.call.Now = time.Now().UnixMilli()
-		b.s.Server.Sagas.Submit(b.call, b.ran)
+		b.s.Server.Sagas.Submit(nil, b.call, b.ran)
 	})
 }
 

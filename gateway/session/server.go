@@ -56,9 +56,7 @@ type Command struct {
 type Sagas interface {
 	// Submit runs the call, which must own its memory. done is called once, on any goroutine, when the
 	// reply is in call.Out or the call has blocked.
-	Submit(call *saga.Call, done func())
-	// SubmitOn is Submit for a saga that the caller's event loop drives.
-	SubmitOn(d coordinator.Driver, call *saga.Call, done func())
+	Submit(d coordinator.Driver, call *saga.Call, done func())
 	// Drive is Submit for a call whose saga is driven by the loop of d.
 	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
 	// NewGrouper returns a grouper, which runs calls of one loop together.
