@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/shard/engine"
@@ -19,6 +20,7 @@ import (
 // address is known, and sees to it that sessions and shards obey changes.
 func (g *Gateway) configure(cfg *Config, loops int) error {
 	g.Server.SetPorts(g.at.plain.Port, g.at.slots.Port, cfg.ClusterEnabled)
+	g.Server.Ports.Slots.TLS = g.at.SlotsTLS
 	machine := &machine{Gateway: g, level: cfg.Level, spare: spareFiles(loops, cfg.Cluster != nil)}
 	clients := machine.Clients(int64(cfg.MaxClients))
 	if clients < 1 {
@@ -31,7 +33,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	}
 	start := map[string]string{
 		"bind":                 cfg.Bind,
-		"port":                 strconv.Itoa(g.at.plain.Port),
+		"port":                 strconv.Itoa(g.at.Port),
 		"slots-port":           strconv.Itoa(g.at.slots.Port),
 		"tcp-backlog":          strconv.Itoa(backlog()),
 		"io-threads":           strconv.Itoa(loops),
@@ -55,17 +57,24 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 		start["loglevel"] = settings.LevelWord(cfg.Level.Level())
 	}
 	maps.Copy(start, cfg.Settings)
+	start["tls-port"] = strconv.Itoa(g.at.TLSPort)
 	store, err := settings.New(start, machine)
 	if err != nil {
 		return err
 	}
 	g.Server.Config = store
+	if g.at.TLSPort != 0 || g.at.SlotsTLS {
+		if g.at.certs, err = certs.NewSource(machine.tls, g.log); err != nil {
+			return fmt.Errorf("--%w", err)
+		}
+	}
 	return cfg.Users.start(g.Server)
 }
 
 // machine is a node to its settings.
 type machine struct {
 	*Gateway
+	tls   certs.Options
 	level *slog.LevelVar // nil: the log's level cannot be changed
 	spare int64          // files that are not for clients
 }
@@ -78,6 +87,9 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	g := m.Gateway
 	if m.level != nil {
 		m.level.Set(s.Level)
+	}
+	if m.tls = s.TLS; g.at.certs != nil {
+		g.at.certs.Set(s.TLS)
 	}
 	g.keeper.settings.Store(s.Saving)
 	g.storage.obey(&s.Saving.Log)

@@ -31,7 +31,7 @@ import (
 
 // Config is what a node is started with.
 type Config struct {
-	Bind      string
+	Bind      string // see Binds
 	Port      int
 	PortGiven bool // the port was asked for: never take another
 	SlotsPort int  // where it is a node of a Redis Cluster, 0: any free one
@@ -67,6 +67,7 @@ type ConsoleConfig struct {
 
 // Access is what clients may do, how much they may take, and where people look.
 type Access struct {
+	TLSOnly     bool // Port speaks TLS
 	RequirePass string
 	Users       UsersConfig
 	MaxClients  int
@@ -135,7 +136,7 @@ type Gateway struct {
 	movers   *movers
 	member   *member // nil: it is in no cluster
 	keeper   *keeper
-	at       addresses
+	at       listeners
 	log      *slog.Logger
 	ticks    ticks
 	console  *console.Console // nil: there is none
@@ -145,12 +146,6 @@ type Gateway struct {
 
 // ticks is the goroutine that sends beats.
 type ticks struct{ stop, done chan struct{} }
-
-// addresses are those that clients connect to.
-type addresses struct {
-	plain *net.TCPAddr
-	slots *net.TCPAddr // of the Redis Cluster, which may be plain
-}
 
 // Start starts a node that serves clients when it returns.
 func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg) }
@@ -167,13 +162,11 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	g := &Gateway{ticks: ticks{make(chan struct{}), make(chan struct{})}, log: cfg.Logger}
 	g.shutdown = &shutdown{g: g, say: cfg.Say, over: make(chan struct{})}
 	g.keeper = newKeeper(g, cfg)
-	l, err := listenForClients(&cfg)
-	if err != nil {
+	if err := g.at.listen(&cfg); err != nil {
+		g.at.close()
 		return nil, err
 	}
-	g.at = l.addresses()
-	if err := g.start(ctx, &cfg, l); err != nil {
-		l.close()
+	if err := g.start(ctx, &cfg); err != nil {
 		g.end()
 		return nil, err
 	}
@@ -181,8 +174,8 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 }
 
 // start puts the node together, makes it a member of its cluster, if it is to be in one,
-// and serves clients on l.
-func (g *Gateway) start(ctx context.Context, cfg *Config, l listeners) error {
+// and serves clients.
+func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.prepare(cfg); err != nil {
 		return err
 	}
@@ -193,7 +186,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config, l listeners) error {
 	if err := startConsole(g, cfg); err != nil {
 		return err
 	}
-	served, err := g.enter(ctx, cfg, l)
+	served, err := g.enter(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -207,7 +200,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config, l listeners) error {
 		return err
 	}
 	if !served {
-		if err := l.serve(g.driver, &g.Server.Ports); err != nil {
+		if err := g.at.serve(g); err != nil {
 			return err
 		}
 	}
@@ -299,7 +292,7 @@ func DefaultLoops() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
 // startLoops starts the event loops.
 func (g *Gateway) startLoops(cfg *Config) error {
-	g.Server.NonLoopback = !g.at.plain.IP.IsLoopback()
+	g.Server.NonLoopback = g.at.Remote
 	loops := cfg.Loops
 	if loops == 0 {
 		loops = DefaultLoops()
@@ -325,13 +318,14 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 		return nil
 	}
 	c := console.Config{
-		Bind: cfg.Bind, Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
+		Certs: g.at.certs, Bind: g.at.ownHost(cfg), Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
 		Dir:     g.storage.dir, Announce: func(channel, message string) { pubsub.Announce(g.hub, channel, message) },
 	}
-	if cfg.Cluster != nil && cfg.Cluster.TLS != nil {
-		c.CertEnds = cfg.Cluster.TLS.Ends
+	if g.at.plain.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
+		c.Port = 0
 	}
+	c.CertEnds = g.at.certEnds(cfg.Cluster)
 	g.console, err = console.Start(c)
 	return err
 }
@@ -391,6 +385,7 @@ func (g *Gateway) Stop() {
 
 // end ends what has been started.
 func (g *Gateway) end() {
+	g.at.close()
 	if g.console != nil {
 		g.console.Stop()
 	}

@@ -1,85 +1,157 @@
 package gateway
 
 import (
-	"errors"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strconv"
-	"syscall"
+	"strings"
+	"sync"
+	"time"
 
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/netloop"
-	"github.com/troupedb/troupe/gateway/session"
 )
+
+// Listening is where a node takes clients.
+type Listening struct {
+	Hosts   []string // the addresses of Config.Bind that the machine has
+	Port    int      // without TLS, 0: there is none
+	TLSPort int      // 0: there is none
+	// SlotsTLS tells that the port for clients of a Redis Cluster speaks TLS.
+	SlotsTLS bool
+	Socket   string // the path of the Unix socket, "": there is none
+	Remote   bool   // other machines can connect
+}
+
+// ListeningOf returns where a node takes clients.
+func ListeningOf(g *Gateway) Listening { return g.at.Listening }
 
 // listeners are the sockets at which clients come.
 type listeners struct {
-	plain *net.TCPListener
-	slots *net.TCPListener // nil: plain is of a Redis Cluster, and the only one
+	Listening
+	// plain is at Port or else at TLSPort, slots is that of the Redis Cluster. They may be the same.
+	plain, slots *net.TCPAddr
+	all          []listener
+	certs        *certs.Source // nil: no port speaks TLS
+	accepting    sync.WaitGroup
+	closed       sync.Once
 }
 
-func listenForClients(cfg *Config) (l listeners, err error) {
-	if l.plain, err = listenFrom(cfg); err != nil || cfg.ClusterEnabled && cfg.SlotsPort == 0 {
-		return l, err
+type listener struct {
+	net.Listener
+	tls, slots bool
+}
+
+// listen opens the sockets. As in Redis, port 0 beside a tls-port or a unixsocket means that nothing listens in the clear on TCP.
+func (l *listeners) listen(cfg *Config) (err error) {
+	if l.Hosts, err = Binds(cfg.Bind); err != nil {
+		return err
 	}
-	other, err := net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(cfg.SlotsPort)))
-	if err != nil {
-		l.close()
-		if errors.Is(err, syscall.EADDRINUSE) {
-			return l, fmt.Errorf("--slots-port %d: this port is taken: give another one, or none for any that is free", cfg.SlotsPort)
+	if path := cfg.Settings["unixsocket"]; path != "" {
+		socket, err := listenUnix(path, cfg.Settings["unixsocketperm"])
+		if err != nil {
+			return fmt.Errorf("--unixsocket %s: %w", path, err)
 		}
-		return l, fmt.Errorf("--slots-port %d: %w", cfg.SlotsPort, err)
+		l.Socket, l.all = path, append(l.all, listener{Listener: socket})
 	}
-	l.slots = other.(*net.TCPListener)
-	return l, nil
+	secure := &net.TCPAddr{IP: net.ParseIP(l.Hosts[0])}
+	if port, _ := strconv.Atoi(cfg.Settings["tls-port"]); port != 0 {
+		secure, err = l.open(listener{tls: true}, "tls-port", port, false)
+	} else if cfg.TLSOnly {
+		secure, err = l.open(listener{tls: true}, "port", cfg.Port, !cfg.PortGiven)
+	}
+	if err != nil {
+		return err
+	}
+	l.plain, l.TLSPort = secure, secure.Port
+	if len(l.all) == 0 || !cfg.TLSOnly && cfg.Port != 0 && cfg.Port != l.TLSPort {
+		if l.plain, err = l.open(listener{}, "port", cfg.Port, !cfg.PortGiven); err != nil {
+			return err
+		}
+		l.Port = l.plain.Port
+	}
+	l.SlotsTLS = l.Port == 0 && l.TLSPort != 0 || strings.EqualFold(cfg.Settings["tls-cluster"], "yes")
+	if l.slots = l.plain; l.SlotsTLS {
+		l.slots = secure
+	}
+	if cfg.SlotsPort != 0 || l.plain.Port != 0 && (!cfg.ClusterEnabled || l.slots.Port == 0) {
+		l.slots, err = l.open(listener{tls: l.SlotsTLS, slots: true}, "slots-port", cfg.SlotsPort, false)
+	}
+	return err
 }
 
-func (l listeners) addresses() addresses {
-	plain := l.plain.Addr().(*net.TCPAddr)
-	if l.slots == nil {
-		return addresses{plain, plain}
+// open listens on a port at all hosts, and returns the address at the first.
+func (l *listeners) open(kind listener, flag string, port int, orNext bool) (*net.TCPAddr, error) {
+	all, err := listenTCP(l.Hosts, flag, port, orNext)
+	if err != nil {
+		return nil, err
 	}
-	return addresses{plain, l.slots.Addr().(*net.TCPAddr)}
+	for _, kind.Listener = range all {
+		l.all, l.Remote = append(l.all, kind), l.Remote || !kind.Addr().(*net.TCPAddr).IP.IsLoopback()
+	}
+	return all[0].Addr().(*net.TCPAddr), nil
 }
 
-// serve lets clients in, for as long as the driver runs.
-func (l listeners) serve(d netloop.Driver, ports *session.Ports) error {
-	if l.slots != nil {
-		if err := d.Serve(l.slots, ports.Slots.Open); err != nil {
+// ownHost returns the address at which the node listens for other nodes and for browsers.
+func (l *listeners) ownHost(cfg *Config) string {
+	if cfg.Cluster != nil && slices.Contains(l.Hosts, cfg.Cluster.Host) {
+		return cfg.Cluster.Host
+	}
+	return l.Hosts[0]
+}
+
+// certEnds returns a function that tells when the first of the node's certificates ends, nil if it has none.
+func (l *listeners) certEnds(c *ClusterConfig) func() time.Time {
+	forNodes := c != nil && c.TLS != nil
+	switch {
+	case l.certs != nil && forNodes:
+		return func() time.Time { return slices.MinFunc([]time.Time{l.certs.Ends(), c.TLS.Ends()}, time.Time.Compare) }
+	case l.certs != nil:
+		return l.certs.Ends
+	case forNodes:
+		return c.TLS.Ends
+	}
+	return nil
+}
+
+// serve lets clients in, until close.
+func (l *listeners) serve(g *Gateway) error {
+	for _, from := range l.all {
+		port := &g.Server.Ports.Plain
+		if from.slots {
+			port = &g.Server.Ports.Slots
+		} else if from.tls {
+			port = &g.Server.Ports.Secure
+		}
+		if from.tls {
+			server := netloop.TLSServer{Config: l.certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, Refused: func(remote string, err error) {
+				g.log.Info("a client's TLS handshake has failed", "client", remote, "error", err)
+			}}
+			l.accepting.Go(func() { server.Serve(g.driver, from.Listener) })
+		} else if err := g.driver.Serve(from.Listener, port.Open); err != nil {
 			return err
 		}
 	}
-	return d.Serve(l.plain, ports.Plain.Open)
+	return nil
 }
 
-func (l listeners) close() {
-	l.plain.Close()
-	if l.slots != nil {
-		l.slots.Close()
-	}
-}
-
-// portsToTry is how many ports are tried when the default one is taken.
-const portsToTry = 100
-
-func listenFrom(cfg *Config) (*net.TCPListener, error) {
-	tries := portsToTry
-	if cfg.PortGiven {
-		tries = 1
-	}
-	var err error
-	for port := cfg.Port; port < cfg.Port+tries; port++ {
-		var l net.Listener
-		if l, err = net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port))); err == nil {
-			return l.(*net.TCPListener), nil
+// close closes the sockets that the driver has not taken over.
+func (l *listeners) close() {
+	l.closed.Do(func() {
+		if l.Socket != "" {
+			_ = os.Remove(l.Socket) // if it stays, the next node replaces it
 		}
-	}
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE) && cfg.PortGiven:
-		return nil, fmt.Errorf("--port %d: this port is taken: give another one, or leave --port out for the next that is free", cfg.Port)
-	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("ports %d to %d are taken: give another one with --port", cfg.Port, cfg.Port+tries-1)
-	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("--port %d: the system does not let this user listen there: give one above 1023", cfg.Port)
-	}
-	return nil, fmt.Errorf("--bind %s, --port %d: %w", cfg.Bind, cfg.Port, err)
+		for _, from := range l.all {
+			from.Close()
+		}
+		l.accepting.Wait()
+	})
+}
+
+// refuseClients closes all listening sockets, so that clients find another node.
+func refuseClients(g *Gateway) {
+	g.at.close()
+	g.driver.Refuse()
 }

@@ -51,8 +51,8 @@ type member struct {
 const answerAfter = 700 * time.Millisecond
 
 // enter makes the node a member, if it is to be in a cluster, and reads what a cluster begins with that it founds. If
-// that takes long, clients are served on l meanwhile, with the reason.
-func (g *Gateway) enter(ctx context.Context, cfg *Config, l listeners) (served bool, err error) {
+// that takes long, clients are served meanwhile, with the reason.
+func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	tell := cfg.Progress
@@ -78,7 +78,7 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config, l listeners) (served b
 		case err := <-joined:
 			return served, err
 		case <-late:
-			if err := l.serve(g.driver, &g.Server.Ports); err != nil {
+			if err := g.at.serve(g); err != nil {
 				cancel()
 				return false, errors.Join(err, <-joined)
 			}
@@ -94,7 +94,7 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config, l listeners) (served b
 // cluster decides.
 func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
-	bind := cfg.Bind
+	bind := g.at.ownHost(cfg)
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // clients are served elsewhere than where the nodes speak
 	}

@@ -56,7 +56,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		case <-time.After(lendAgain):
 		}
 	}
-	s.g.driver.Refuse()
+	refuseClients(s.g)
 	s.g.Server.Dismiss()
 	return errors.Join(errRests, cluster.Depart(m.Cluster))
 }

@@ -110,7 +110,7 @@ func Anew(g *Gateway, cfg Config) (Config, bool) {
 		return cfg, false
 	}
 	cfg.Port, cfg.SlotsPort, cfg.PortGiven = g.at.plain.Port, g.at.slots.Port, true
-	if g.at.slots == g.at.plain {
+	if g.at.slots == g.at.plain || g.at.slots.Port == g.at.TLSPort {
 		cfg.SlotsPort = 0
 	}
 	c := *cfg.Cluster

@@ -29,7 +29,7 @@ func (s *shutdown) bow(asked context.Context, m *member) error {
 	if asked.Err() != nil {
 		return err // the shutdown was aborted
 	}
-	s.g.driver.Refuse()
+	refuseClients(s.g)
 	s.g.Server.Dismiss()
 	return errWitness
 }

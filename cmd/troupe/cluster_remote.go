@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +30,8 @@ type remote struct {
 	host       string
 	port       int
 	user, pass string
+	socket     string
+	tls        clientTLS
 	conn       *wire.Conn
 }
 
@@ -35,12 +39,16 @@ type remote struct {
 func (r *remote) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.host, "host", "127.0.0.1", "`address` of a node")
 	f.IntVar(&r.port, "port", 6379, "`port` of that node")
+	f.StringVar(&r.socket, "socket", "", "`path` of its Unix socket, in place of --host and --port")
 	f.StringVar(&r.user, "user", "", "`name` of the user to log in as (default)")
 	f.StringVar(&r.pass, "pass", "", "`password` of that user, or of the cluster (requirepass)")
-	under(f, "The node that is asked", "host", "port", "user", "pass")
+	under(f, "The node that is asked", "host", "port", "socket", "user", "pass")
+	r.tls.addFlags(f)
 }
 
-func (r *remote) addr() string { return net.JoinHostPort(r.host, strconv.Itoa(r.port)) }
+func (r *remote) addr() string {
+	return cmp.Or(r.socket, net.JoinHostPort(r.host, strconv.Itoa(r.port)))
+}
 
 func (r *remote) close() {
 	if r.conn != nil {
@@ -59,15 +67,37 @@ func (r *remote) ask(words ...string) (string, error) {
 	return r.do(words...)
 }
 
-func (r *remote) connect() error {
-	c, err := wire.Dial(r.addr(), dialWait)
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("no node answers at %s: start one with `troupe`, or name another with --host and --port", r.addr())
+// dial opens a connection to the node that is not logged in.
+func (r *remote) dial() (c net.Conn, err error) {
+	config, err := r.tls.config()
+	switch d := (&net.Dialer{Timeout: dialWait}); {
 	case err != nil:
-		return fmt.Errorf("no node answers at %s (%w): is --host right, and can it be reached from here?", r.addr(), err)
+		return nil, err
+	case r.socket != "":
+		c, err = d.Dial("unix", r.socket)
+	case config != nil:
+		c, err = tls.DialWithDialer(d, "tcp", r.addr(), config)
+	default:
+		c, err = d.Dial("tcp", r.addr())
 	}
-	r.conn = c
+	var untrusted *tls.CertificateVerificationError
+	switch {
+	case errors.As(err, &untrusted):
+		return nil, fmt.Errorf("the node at %s is not trusted (%w): check --cacert or --tls-dir, and --host", r.addr(), untrusted.Err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return nil, fmt.Errorf("no node answers at %s: start one with `troupe`, or name another with --host and --port", r.addr())
+	case err != nil:
+		return nil, fmt.Errorf("no node answers at %s (%w): is --host right, and can it be reached from here?", r.addr(), err)
+	}
+	return c, nil
+}
+
+func (r *remote) connect() error {
+	c, err := r.dial()
+	if err != nil {
+		return err
+	}
+	r.conn = wire.Over(c)
 	switch {
 	case r.user != "":
 		_, err = r.do("AUTH", r.user, r.pass)
@@ -87,6 +117,9 @@ func (r *remote) do(words ...string) (string, error) {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		r.close()
 		return "", fmt.Errorf("the node at %s has not answered within %v: ask another with --host and --port", r.addr(), answerWait)
+	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
+		r.close()
+		return "", fmt.Errorf("the node at %s wants a client's certificate (%w): give one with --tls-dir, or --cert and --key", r.addr(), err)
 	case err != nil:
 		r.close()
 		return "", fmt.Errorf("the node at %s has ended the connection (%w): ask another with --host and --port", r.addr(), err)
@@ -104,6 +137,8 @@ func (r *remote) refused(text string) error {
 		return fmt.Errorf("the node at %s wants a password: give it with --pass, or in TROUPE_PASS", r.addr())
 	case code == "WRONGPASS", strings.Contains(text, "AUTH <password> called without any password"):
 		return fmt.Errorf("the node at %s does not take this password: %s", r.addr(), rest)
+	case strings.Contains(rest, "speaks TLS"):
+		return fmt.Errorf("the node at %s speaks TLS: give --tls-dir, or --tls and its files", r.addr())
 	case code == "NOPERM":
 		return fmt.Errorf("%s: log in as another one with --user and --pass", rest)
 	case strings.HasPrefix(rest, "unknown command"):

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -75,8 +76,10 @@ const (
 	childFlag    = "dev-child"
 )
 
-// locksDevOut tells whether a node's flag could keep `troupe dev` from watching its nodes, which it does as the default user.
-func locksDevOut(f *pflag.Flag) bool { return f.Name == "user" || f.Name == "aclfile" }
+// locksDevOut tells whether a node's flag could keep `troupe dev` from watching its nodes, which it does as the default user and without TLS.
+func locksDevOut(f *pflag.Flag) bool {
+	return slices.Contains([]string{"user", "aclfile", "tls-dir", "tls-port", "unixsocket"}, f.Name)
+}
 
 func isDevFlag(name string) bool {
 	for _, f := range devFlags {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,7 @@ import (
 type memberFlags struct {
 	gateway.ClusterConfig
 	isolated, insecure bool
-	gossipKey          string
+	gossipKey, tlsDir  string
 	cert, key, ca      string
 	shards             int
 }
@@ -41,7 +42,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.isolated, "isolated", false, "join nobody, and let nobody join")
 	under(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
 
-	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it that of --bind")
+	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (the next free one from 7946 on)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (the next free one from 7950 on)")
 	f.IntVar(&m.StreamPort, "stream-port", 0, "`port` of data between nodes (any free one)")
@@ -56,13 +57,14 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	under(f, "Encryption between nodes", "gossip-key", "tls-cert", "tls-key", "tls-ca", "insecure")
 }
 
-var errKeys = errors.New("nodes that speak over a network need --gossip-key, --tls-cert, --tls-key and --tls-ca; " +
-	"or give --insecure, if nobody else can reach the network")
+var errKeys = errors.New("nodes that speak over a network need --gossip-key, --tls-cert, --tls-key and --tls-ca, " +
+	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can reach the network")
 
 // apply makes the node's configuration of the flags.
 func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startup(cmd.OutOrStdout(), time.Now)
-	if err := checkBind(cfg.Bind); err != nil {
+	binds, err := gateway.Binds(cfg.Bind)
+	if err := cmp.Or(err, m.findFiles(cfg)); err != nil {
 		return err
 	}
 	if m.isolated {
@@ -73,7 +75,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	}
 	c := m.ClusterConfig
 	if c.Host == "" {
-		c.Host = cfg.Bind
+		c.Host = binds[0]
 	}
 	ip := net.ParseIP(c.Host)
 	if ip != nil && ip.IsUnspecified() {
@@ -82,7 +84,6 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 		}
 		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1) // clients from everywhere, nodes on this machine
 	}
-	var err error
 	if c.GossipKey, err = readGossipKey(m.gossipKey); err != nil {
 		return err
 	}

@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"strings"
-	"syscall"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
@@ -57,25 +55,6 @@ func (m *memberFlags) check() error {
 		return errors.New("--bootstrap-expect: give --join, too, the addresses of the nodes that are expected")
 	}
 	return nil
-}
-
-// checkBind tells why a node cannot listen on an address.
-func checkBind(bind string) error {
-	if strings.ContainsAny(bind, ", ") {
-		return fmt.Errorf("--bind %s: give one address; 0.0.0.0 is all of this machine", bind)
-	}
-	l, err := net.Listen("tcp", net.JoinHostPort(bind, "0"))
-	var unknown *net.DNSError
-	switch {
-	case errors.As(err, &unknown):
-		return fmt.Errorf("--bind %s: no address is known by this name; give one of this machine's, or 0.0.0.0 for all", bind)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("--bind %s: this machine has no such address; give one that it has, or 0.0.0.0 for all "+
-			"(--advertise is for an address that leads here from elsewhere)", bind)
-	case err != nil:
-		return fmt.Errorf("--bind %s: %w", bind, err)
-	}
-	return l.Close()
 }
 
 // checkFiles tells which of the files for TLS is not given, or cannot be read.

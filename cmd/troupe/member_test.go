@@ -51,7 +51,7 @@ func TestNodeFlags(t *testing.T) {
 		"--bind 0.0.0.0 --join 10.0.0.1":                      "give --advertise",
 		"--bind 203.0.113.1":                                  "--bind 203.0.113.1: this machine has no such address",
 		"--bind nosuchhost.invalid":                           "--bind nosuchhost.invalid: no address is known by this name",
-		"--bind 127.0.0.1,::1":                                "--bind 127.0.0.1,::1: give one address",
+		"--bind 127.0.0.1,192.0.2.1":                          "--bind 192.0.2.1: this machine has no such address",
 		"--advertise 192.0.2.1":                               "need --gossip-key, --tls-cert",
 		"--gossip-key x!":                                     "--gossip-key: give 16, 24 or 32 bytes",
 		"--gossip-key YWJj":                                   "--gossip-key: give 16, 24 or 32 bytes",

@@ -31,11 +31,10 @@ On one machine nodes find each other and are one cluster: start as many as you l
 Over a network they join only those that they are told of, and encrypt what they say to each other.
 These three, one on each machine, found a cluster as soon as all of them are there:
 
+    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once; each machine gets its folder
     export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3
     export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe
-    export TROUPE_GOSSIP_KEY=… TROUPE_TLS_CA=ca.pem
-    export TROUPE_TLS_CERT=node.pem TROUPE_TLS_KEY=node.key
-    troupe --bind 10.0.0.1     # and 10.0.0.2, 10.0.0.3
+    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1     # and 10.0.0.2, 10.0.0.3
 
 One that comes later gives --join too, and no --bootstrap-expect. Any node answers for all keys, and
 ` + "`troupe cluster status`" + ` shows how the cluster is. Most of the nodes that vote (at most five do) must be up.
@@ -59,7 +58,7 @@ func nodeCommand() *cobra.Command {
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken")
 	f.IntVar(&cfg.SlotsPort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster\nwithout this flag any free one, which the node names when it starts")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` makes --port one for clients of a Redis Cluster, too")
-	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\n0.0.0.0 is all of this machine")
+	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
 	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "`number` of clients at most")
 	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "`bytes` that this node may take, such as 2gb\n0: as much as there is. CONFIG SET changes it at all nodes")
@@ -75,7 +74,10 @@ func nodeCommand() *cobra.Command {
 	f.Var(&n.appendOnly, "appendonly", "`yes` keeps every change in --dir at once, no only saves dump.rdb there")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
 	under(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
+	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0 it is the only way in",
+		"unixsocketperm", "its permissions, an octal `mode` such as 770 (by the umask)")
 	addUserFlags(f, &cfg)
+	addTLSFlags(f, &cfg, &n.member)
 	n.member.add(f)
 	addServiceFlags(f, n)
 	f.BoolVar(&n.child, childFlag, false, "started by `troupe dev`, which greets for all nodes and ends them")
@@ -145,14 +147,27 @@ func whyAnew(cfg *gateway.Config) string {
 
 // welcome says where the node is, and what to do with it.
 func welcome(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child bool) {
-	at := g.Addr().String()
-	if g.Addr().IP.IsUnspecified() { // as it was given: the system says [::] for 0.0.0.0, too
-		at = net.JoinHostPort(cfg.Bind, strconv.Itoa(g.Addr().Port))
-	}
+	at := strings.Join(addresses(gateway.ListeningOf(g)), ", ")
 	fmt.Fprintf(cmd.OutOrStdout(), "Troupe listens on %s with %d shards.\n", at, len(g.Node.Env.Shards))
 	if !child {
 		greet(cmd.OutOrStdout(), g, cfg)
 	}
+}
+
+// addresses returns all at which a node listens for plain clients.
+func addresses(l gateway.Listening) (all []string) {
+	for _, host := range l.Hosts {
+		if l.Port != 0 {
+			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))
+		}
+		if l.TLSPort != 0 {
+			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.TLSPort))+" (TLS)")
+		}
+	}
+	if l.Socket != "" {
+		all = append(all, l.Socket)
+	}
+	return all
 }
 
 // insistAfter is from when on another Ctrl-C is meant as one: some shells and tools send
@@ -203,17 +218,38 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	command := terminal.StyleOf(w).Strong
 	password := !g.Server.Limits.Load().Users.Open() // the cluster's
 	auth, target := "", nodeFlags(host, addr.Port, password)
+	l, cli, scheme := gateway.ListeningOf(g), fmt.Sprintf("-h %s -p %d", host, addr.Port), "http"
+	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
+	switch {
+	case addr.Port == 0:
+		cli, target = "-s "+terminal.Quote(l.Socket), " --socket "+terminal.Quote(l.Socket)+nodeFlags(host, gateway.DefaultConfig().Port, password)
+	case l.Port == 0:
+		files := " --tls --cacert <file>"
+		if byCertificate {
+			files += " --cert <file> --key <file>"
+		}
+		cli, target = cli+files, target+files
+	}
+	if l.TLSPort != 0 || l.SlotsTLS {
+		scheme = "https"
+	}
 	if password {
 		auth = " -a <password>"
 	}
-	fmt.Fprintf(w, "  Connect:  %s\n", command(fmt.Sprintf("redis-cli -h %s -p %d%s", host, addr.Port, auth)))
+	fmt.Fprintf(w, "  Connect:  %s\n", command("redis-cli "+cli+auth))
 	if slots := g.SlotsAddr().Port; slots != addr.Port {
 		fmt.Fprintf(w, "            %s\n", forClusterClients(slots))
 	}
 	if page := gateway.PageOf(g); page != nil {
-		fmt.Fprintf(w, "  Look:     %s\n", command(fmt.Sprintf("http://%s", net.JoinHostPort(host, strconv.Itoa(page.Port)))))
+		at := host
+		if !page.IP.IsUnspecified() {
+			at = page.IP.String()
+		}
+		fmt.Fprintf(w, "  Look:     %s\n", command(scheme+"://"+net.JoinHostPort(at, strconv.Itoa(page.Port))))
 	}
-	fmt.Fprintf(w, "  Measure:  %s\n", command(terminal.Program()+" bench"+target+" --peer"))
+	if l.Port != 0 {
+		fmt.Fprintf(w, "  Measure:  %s\n", command(terminal.Program()+" bench"+target+" --peer"))
+	}
 	if about := g.Membership(); about != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", about)
 		fmt.Fprintf(w, "            %s\n", command(terminal.Program()+" cluster status"+target))
@@ -222,7 +258,7 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", whereKeysAre(cfg))
-	if !password && !addr.IP.IsLoopback() {
+	if !password && l.Remote && !byCertificate {
 		fmt.Fprintln(w, "  No password is set, so clients on other machines are refused (protected mode): CONFIG SET requirepass sets one.")
 	}
 	stop := "Ctrl-C"

@@ -253,7 +253,7 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	text("name", i.Name)
 	number("age", int64(now.Sub(i.Since)/time.Second))
 	number("idle", max(0, now.UnixMilli()-i.Seen)/1000)
-	text("flags", flagsOf(i, queued))
+	text("flags", flagsOf(i, queued, c.Conn.IsUnix()))
 	number("db", int64(i.DB))
 	number("sub", int64(i.SubKinds[0]))
 	number("psub", int64(i.SubKinds[1]))
@@ -281,7 +281,7 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	return append(dst, '\n')
 }
 
-func flagsOf(i session.ClientInfo, queued int) string {
+func flagsOf(i session.ClientInfo, queued int, unix bool) string {
 	var b strings.Builder
 	t := i.Tracking
 	for _, f := range []struct {
@@ -289,7 +289,7 @@ func flagsOf(i session.ClientInfo, queued int) string {
 		flag  byte
 	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleReplica), 'S'}, {i.Link.Is(session.RoleMaster), 'M'},
 		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
-		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
+		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {
 			b.WriteByte(f.flag)
 		}

@@ -14,7 +14,10 @@ import (
 // portOf is where a client of a port finds the same one of a member. A member that knows no port for a Redis Cluster is
 // a node of one at its only port.
 func portOf(s *session.Session, m *directory.Member) int {
-	if s.Port.Cluster {
+	switch ports := &s.Server.Ports; {
+	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
+		return int(m.Announced.TLSPort)
+	case s.Port.Cluster && s.Port.TLS == ports.Slots.TLS:
 		return cmp.Or(int(m.Announced.SlotsPort), m.SlotsPort, m.ClientPort)
 	}
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/metrics"
@@ -43,6 +45,7 @@ type Config struct {
 	Port      int  // 0: there is no page, only alerts
 	PortGiven bool // never take another
 	Server    *session.Server
+	Certs     *certs.Source                          // nil: the page is http, else https
 	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
 	Log       *slog.Logger
 	Dir       string                        // of the node's log, "": it has none
@@ -75,7 +78,9 @@ func Start(cfg Config) (*Console, error) {
 	}
 	c.at = l.Addr().(*net.TCPAddr)
 	cfg.Server.Ports.Console.Store(int32(c.at.Port))
-	c.guard.srv = cfg.Server
+	if c.guard = (guard{cfg.Server, cfg.Certs}); cfg.Certs != nil {
+		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.handshake})
+	}
 	c.http = http.Server{
 		Handler: c.routes(), ReadHeaderTimeout: headerWait, IdleTimeout: idleWait, MaxHeaderBytes: maxHeaderSize,
 		BaseContext: func(net.Listener) context.Context { return ctx },

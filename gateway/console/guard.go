@@ -1,27 +1,46 @@
 package console
 
 import (
+	"crypto/tls"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // guard decides who may see what. Where the default user has no password the page is for browsers on the node's own
 // machine; else it asks for a user and a password (login.go). What monitoring asks for is open, as with redis_exporter.
-type guard struct{ srv *session.Server }
+type guard struct {
+	srv   *session.Server
+	certs *certs.Source
+}
+
+// handshake returns the node's TLS, but lets clients without a certificate in: monitoring has none. See lacksCertificate.
+func (g *guard) handshake(*tls.ClientHelloInfo) (*tls.Config, error) {
+	c := g.certs.Config().Clone()
+	c.ClientAuth, c.SessionTicketsDisabled = min(c.ClientAuth, tls.VerifyClientCertIfGiven), true
+	return c, nil
+}
+
+// lacksCertificate tells whether a request has no certificate although no client gets in over TCP without one.
+func (g *guard) lacksCertificate(r *http.Request) bool {
+	return r.TLS != nil && !verified(r) && g.srv.Config.Value("port") == "0" && g.srv.Config.Value("tls-auth-clients") == "yes"
+}
+
+func verified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // open are the paths that need no login, from anywhere.
 var open = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
 
 func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
 
-// isHere tells whether a request is of a browser on this machine. A name that somebody else points here does not count.
-func isHere(r *http.Request) bool { return isLocal(r.RemoteAddr) && isLocal(r.Host) }
+// trusted tells whether a request has a certificate, or is of a browser on this machine. A name that somebody else points here does not count.
+func trusted(r *http.Request) bool { return verified(r) || isLocal(r.RemoteAddr) && isLocal(r.Host) }
 
 // outer looks at where a request comes from, before anything else.
 func (g *guard) outer(known func(origin string) bool, next http.Handler) http.Handler {
@@ -31,7 +50,12 @@ func (g *guard) outer(known func(origin string) bool, next http.Handler) http.Ha
 			next.ServeHTTP(w, r)
 			return
 		}
-		if g.users().Open() && !isHere(r) {
+		if g.lacksCertificate(r) {
+			http.Error(w, "This node wants a certificate of every client (tls-auth-clients), so of your browser too. In a client's folder of `troupe cert`, "+
+				"this makes a file that a browser can import:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
+			return
+		}
+		if g.users().Open() && !trusted(r) {
 			http.Error(w, "This cluster has no password, so its page opens only in a browser on the node's own machine, at 127.0.0.1. "+
 				"CONFIG SET requirepass sets one.", http.StatusForbidden)
 			return

@@ -60,7 +60,7 @@ func (g *guard) loggedIn(r *http.Request) *acl.User {
 			return u
 		}
 	}
-	if users.Open() && isHere(r) {
+	if users.Open() && trusted(r) {
 		return users.Default
 	}
 	return nil

@@ -36,11 +36,11 @@ func (l *loop) arrived(events []unix.EpollEvent) int {
 		if c == nil || !c.readsAhead(ev.Events) {
 			break
 		}
-		n, errno := rawRead(c.sock, rest)
+		n, errno := c.read(rest)
 		if errno != 0 || n == 0 {
 			break // event meets it again and handles it
 		}
-		c.readable = n == len(rest)
+		c.readable = n == len(rest) || c.hangup
 		c.fresh, rest = rest[:n:n], rest[n:]
 		a.conns = append(a.conns, c)
 		if len(c.in) == 0 {

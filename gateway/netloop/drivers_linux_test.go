@@ -13,6 +13,7 @@ var drivers = map[string]func(t *testing.T, h Handler) Driver{
 		t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 		return newEpoll(t, h, true)
 	},
+	withTLS:    func(t *testing.T, h Handler) Driver { return newEpoll(t, h, false) },
 	"portable": func(t *testing.T, h Handler) Driver { return newPortable(t, h) },
 }
 

@@ -55,7 +55,7 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 }
 
 // Serve implements Driver. The listener itself is closed; its socket lives on.
-func (d *Epoll) Serve(l *net.TCPListener, open Opener) error {
+func (d *Epoll) Serve(l net.Listener, open Opener) error {
 	fd, err := takeOver(l)
 	l.Close()
 	if err != nil {
@@ -92,12 +92,8 @@ func (l *loop) refuse() {
 
 // Adopt implements Driver.
 func (d *Epoll) Adopt(sock net.Conn, worker any, open Opener) error {
-	s, ok := sock.(syscall.Conn)
-	if !ok {
-		sock.Close()
-		return fmt.Errorf("adopt connection: %T is no socket", sock)
-	}
-	fd, err := takeOver(s)
+	sock, tls := bare(sock)
+	fd, err := takeOver(sock)
 	sock.Close()
 	if err != nil {
 		return fmt.Errorf("adopt connection: %w", err)
@@ -106,7 +102,7 @@ func (d *Epoll) Adopt(sock net.Conn, worker any, open Opener) error {
 		if l.worker != worker {
 			continue
 		}
-		if l.post(func() { l.open(fd, nil, open) }) {
+		if l.post(func() { l.open(fd, nil, tls, open) }) {
 			return nil
 		}
 	}
@@ -124,7 +120,11 @@ func (d *Epoll) Workers() []any {
 }
 
 // takeOver returns a descriptor of the socket that does not block.
-func takeOver(s syscall.Conn) (fd int, err error) {
+func takeOver(sock any) (fd int, err error) {
+	s, ok := sock.(syscall.Conn)
+	if !ok {
+		return -1, fmt.Errorf("%T is no socket", sock)
+	}
 	raw, err := s.SyscallConn()
 	if err != nil {
 		return -1, err

@@ -14,11 +14,12 @@ type epollConn struct {
 	Conn
 	loop              *loop
 	sock              int
-	index, generation int32  // in loop.conns; which connection it is of those that had the index
-	fresh             []byte // input in loop.read that arrivals has read
-	readable          bool   // the socket may have unread bytes
-	queued            bool   // is in loop.again
-	own               bool   // W.Buf is the connection's own, with output still unsent
+	tls               *secured // nil: it has none
+	index, generation int32    // in loop.conns; which connection it is of those that had the index
+	fresh             []byte   // input in loop.read that arrivals has read
+	readable          bool     // the socket may have unread bytes
+	queued            bool     // is in loop.again
+	own               bool     // W.Buf is the connection's own, with output still unsent
 }
 
 // discardBatch is how much unread input of a refused client is read before its connection is
@@ -41,15 +42,15 @@ func (l *loop) accept(from listener) {
 		d := l.driver
 		to := d.loops[int(d.next.Add(1))%len(d.loops)]
 		if to == l {
-			l.open(fd, sa, from.open)
-		} else if !to.post(func() { to.open(fd, sa, from.open) }) {
+			l.open(fd, sa, nil, from.open)
+		} else if !to.post(func() { to.open(fd, sa, nil, from.open) }) {
 			unix.Close(fd)
 		}
 	}
 }
 
 // open opens a connection. sa is the client's address, nil: the socket tells it.
-func (l *loop) open(fd int, sa unix.Sockaddr, open Opener) {
+func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
 	if l.ended {
 		unix.Close(fd)
 		return
@@ -66,12 +67,19 @@ func (l *loop) open(fd int, sa unix.Sockaddr, open Opener) {
 	l.opened = max(l.opened+1, 1) // 0 is for descriptors that are not connections
 	c := &epollConn{loop: l, sock: fd, generation: l.opened}
 	c.drv, c.worker, c.gate, c.turns = c, l.worker, &l.driver.gate, true
+	if tls != nil {
+		c.tls, tls.sock = tls, fd
+		c.readable = true // the handshake may have read input
+	}
 	if sa == nil {
-		sa, _ = unix.Getpeername(fd) // a text for logs only
+		sa, _ = unix.Getpeername(fd) // if that fails, the client has no address and so no trust
 	}
 	c.Remote = addrText(sa)
 	if local, err := unix.Getsockname(fd); err == nil {
 		c.Local = addrText(local)
+		if _, ok := local.(*unix.SockaddrUnix); ok {
+			c.Remote = c.Local
+		}
 	}
 	c.borrowBuffer()
 	c.session = open(&c.Conn, l.worker)
@@ -91,8 +99,10 @@ func addrText(sa unix.Sockaddr) string {
 		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port)).String()
 	case *unix.SockaddrInet6:
 		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port)).String()
+	case *unix.SockaddrUnix:
+		return a.Name + ":0"
 	}
-	return "?:0"
+	return noAddress
 }
 
 func (c *epollConn) fd() int { return c.sock }
@@ -114,7 +124,8 @@ func (c *epollConn) postLoop(f func()) { c.loop.post(f) }
 
 // ready handles an event of the socket.
 func (c *epollConn) ready(events uint32) {
-	if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
+	// A Unix socket says EPOLLHUP as soon as its client closes, whose last commands may still be unread.
+	if events&unix.EPOLLERR != 0 || events&unix.EPOLLHUP != 0 && !c.IsUnix() {
 		c.shut()
 		return
 	}
@@ -191,7 +202,7 @@ func (c *epollConn) fill() bool {
 
 // receive reads into buf. ok is false if the connection has ended.
 func (c *epollConn) receive(buf []byte) (n int, ok bool) {
-	n, errno := rawRead(c.sock, buf)
+	n, errno := c.read(buf)
 	switch {
 	case errno == unix.EAGAIN || errno == unix.EINTR:
 		c.readable = errno == unix.EINTR
@@ -261,7 +272,7 @@ func (c *epollConn) flush() {
 			c.later()
 			break
 		}
-		n, errno := rawWrite(c.sock, c.W.Buf[sent:min(sent+sendAtOnce, len(c.W.Buf))])
+		n, errno := c.write(c.W.Buf[sent:min(sent+sendAtOnce, len(c.W.Buf))])
 		if errno == unix.EINTR {
 			continue
 		}
@@ -328,6 +339,9 @@ func (c *epollConn) shut() {
 	}
 	c.closed = true
 	c.loop.remove(c)
+	if c.tls != nil {
+		_ = c.tls.tls.CloseWrite() // tells the client that nothing was cut off, if the socket still takes that
+	}
 	unix.Close(c.sock)
 	c.returnBuffer()
 	c.drop()
@@ -349,7 +363,12 @@ func (c *epollConn) detach() (net.Conn, error) {
 	_ = unix.EpollCtl(c.loop.epfd, unix.EPOLL_CTL_DEL, c.sock, nil)
 	f := os.NewFile(uintptr(fd), "")
 	defer f.Close()
-	return net.FileConn(f)
+	sock, err := net.FileConn(f)
+	if tls := c.tls; tls != nil && err == nil {
+		c.tls = nil
+		return tls.over(sock)
+	}
+	return sock, err
 }
 
 // rawRead and rawWrite do not tell the runtime of their system calls, as the sockets never block.

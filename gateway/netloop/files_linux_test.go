@@ -113,7 +113,7 @@ func TestEventOfAClosedConnection(t *testing.T) {
 func TestEndOfInputDoesNotCutReplies(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
 		c := h.dial()
-		c.SetReadBuffer(16 << 10)
+		c.SetReadBuffer(smallWindow)
 		e := c.session()
 		const small = 16 << 10
 		if err := unix.SetsockoptInt(e.c.FD(), unix.SOL_SOCKET, unix.SO_SNDBUF, small); err != nil {

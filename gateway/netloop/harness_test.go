@@ -17,6 +17,9 @@ import (
 // patience is how long a test waits for what must happen at last.
 const patience = 60 * time.Second
 
+// smallWindow is the buffer of a client that reads slowly. With less than a segment of loopback, TCP would wait for its timers.
+const smallWindow = 64 << 10
+
 func keepAlive() int { return 300 }
 
 func newPortable(t *testing.T, h Handler) Driver {
@@ -39,6 +42,7 @@ type house struct {
 	t      *testing.T
 	driver Driver
 	addr   string
+	secure string // the address that speaks TLS
 	turns  atomic.Int64
 	// together is the most arrivals that were shown at once.
 	together atomic.Int64
@@ -201,10 +205,14 @@ func each(t *testing.T, f func(t *testing.T, h *house)) {
 				t.Fatal(err)
 			}
 			h.addr = l.Addr().String()
-			if err := h.driver.Serve(l, h.Open); err != nil {
+			if name == withTLS {
+				h.secure = h.addr
+				go tlsServer(t, h.Open).Serve(h.driver, l)
+			} else if err := h.driver.Serve(l, h.Open); err != nil {
 				t.Fatal(err)
 			}
 			f(t, h)
+			l.Close()
 			h.driver.Close()
 			if h.opened != h.closed || len(h.sessions) != 0 {
 				t.Errorf("%d sessions were opened, %d closed", h.opened, h.closed)
@@ -232,9 +240,12 @@ func (h *house) await(what string, ok func() bool) {
 // client is one that a test plays.
 type client struct {
 	*net.TCPConn
-	h  *house
-	in *bufio.Reader
+	h   *house
+	in  *bufio.Reader
+	out io.Writer
 }
+
+func (c *client) Write(b []byte) (int, error) { return c.out.Write(b) }
 
 func (h *house) dial() *client {
 	h.t.Helper()
@@ -246,7 +257,11 @@ func (h *house) dial() *client {
 	h.clients = append(h.clients, c)
 	h.mu.Unlock()
 	c.SetDeadline(time.Now().Add(patience))
-	return &client{TCPConn: c.(*net.TCPConn), h: h, in: bufio.NewReader(c)}
+	sock := c.(*net.TCPConn)
+	if h.addr == h.secure {
+		c = shakeHands(h.t, c)
+	}
+	return &client{TCPConn: sock, h: h, in: bufio.NewReader(c), out: c}
 }
 
 func (c *client) send(format string, args ...any) {

@@ -2,6 +2,7 @@ package netloop
 
 import (
 	"net"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/shard/changelog"
@@ -83,8 +84,8 @@ type Options struct {
 
 // Driver serves connections until it is closed.
 type Driver interface {
-	// Serve takes over a listening socket, whose connections open opens.
-	Serve(l *net.TCPListener, open Opener) error
+	// Serve takes over a listening TCP or Unix socket, whose connections open opens.
+	Serve(l net.Listener, open Opener) error
 	// Refuse closes the listening sockets: who wants to connect is refused, and finds another server if it knows one.
 	Refuse()
 	// Adopt gives an existing connection to the loop that has this worker; open opens its
@@ -104,7 +105,7 @@ type Driver interface {
 // PostLoop, Worker and Unsent.
 type Conn struct {
 	outlet
-	// Remote and Local are addresses as text, "ip:port".
+	// Remote and Local are addresses as text, "ip:port". Those of a Unix socket are both "path:0".
 	Remote, Local string
 	// EndOnHangup ends a paused connection as soon as its client hangs up. Otherwise a hangup is
 	// noticed after the connection was resumed and its last reply sent.
@@ -187,6 +188,14 @@ func (c *Conn) Closing() bool { return c.closing || c.closed }
 
 // FD is the number of the socket, for CLIENT LIST; -1 where there is none.
 func (c *Conn) FD() int { return c.drv.fd() }
+
+// IsUnix tells whether the client has connected to a Unix socket.
+func (c *Conn) IsUnix() bool {
+	return c.Remote == c.Local && strings.HasSuffix(c.Local, ":0") && c.Local != noAddress
+}
+
+// noAddress stands for the address of a socket that has none.
+const noAddress = "?:0"
 
 // Unread returns how many bytes of input wait for the session.
 func (c *Conn) Unread() int { return len(c.in) }

@@ -47,7 +47,7 @@ func NewPortable(o Options, h Handler, keepAlive func() int) *Portable {
 }
 
 // Serve implements Driver.
-func (d *Portable) Serve(l *net.TCPListener, open Opener) error {
+func (d *Portable) Serve(l net.Listener, open Opener) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
@@ -83,6 +83,10 @@ func (d *Portable) start(conn net.Conn, open Opener) {
 	c := &portableConn{driver: d, sock: conn, open: open, wake: make(chan struct{}, 1)}
 	c.drv, c.gate = c, &d.gate
 	c.Remote, c.Local = conn.RemoteAddr().String(), conn.LocalAddr().String()
+	if _, ok := conn.(*net.UnixConn); ok {
+		c.Local += ":0"
+		c.Remote = c.Local
+	}
 	if t, ok := conn.(*net.TCPConn); ok {
 		s := d.keepAlive()
 		idle := time.Duration(s) * time.Second

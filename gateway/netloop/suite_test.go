@@ -59,7 +59,7 @@ func TestSessionGoesOnOnceOutputIsSent(t *testing.T) {
 func TestUnreadRepliesStopTheSession(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
 		c := h.dial()
-		c.SetReadBuffer(16 << 10)
+		c.SetReadBuffer(smallWindow)
 		const n, size = 200, 1 << 20
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		e := c.session()
@@ -151,7 +151,7 @@ func TestHalfClose(t *testing.T) {
 	const size = 12 << 20 // more than sockets take
 	each(t, func(t *testing.T, h *house) {
 		c := h.dial()
-		c.SetReadBuffer(16 << 10)
+		c.SetReadBuffer(smallWindow)
 		c.send("b%d\n", size)
 		c.CloseWrite()
 		c.expectEnd(size)
@@ -315,7 +315,7 @@ func TestPostedOutputComesBeforeLaterCommands(t *testing.T) {
 func TestUnsentIsTold(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
 		c := h.dial()
-		c.SetReadBuffer(16 << 10)
+		c.SetReadBuffer(smallWindow)
 		const size = 30 << 20
 		c.send("b%d\n", size)
 		e := c.session()

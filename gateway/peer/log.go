@@ -31,6 +31,9 @@ func (s *serving) giveAway(h *hello) error {
 	}
 	from := *s.net.env.Where.Load().ByID(h.id)
 	c, err := s.conn.Detach()
+	if err == nil {
+		c, err = s.net.plain(c)
+	}
 	if err != nil {
 		return err
 	}

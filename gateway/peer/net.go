@@ -293,9 +293,6 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 	if err != nil {
 		return nil, err
 	}
-	if c, err = n.plain(c); err != nil {
-		return nil, err
-	}
 	over = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *netloop.Conn, worker any) netloop.Session {
 		s := &stream{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
@@ -315,7 +312,7 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 		return nil, err
 	}
 	if n.Client != nil {
-		c = tls.Client(c, n.Client(m.Host))
+		c = netloop.TLSClient(c, n.Client(m.Host))
 	}
 	d := n.env.Where.Load()
 	me := d.Me()

@@ -1,18 +1,15 @@
 package peer
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/netloop"
 )
 
-// plain returns a connection that a driver can adopt for c. That is c itself or, if c is encrypted and the
-// driver needs a socket, one end of a socket pair: two goroutines copy between its other end and c.
+// plain returns a connection for c that a driver can read while others write to it (netloop.Wire). That is c itself or, if c is
+// encrypted and the driver has event loops, one end of a socket pair: two goroutines copy between its other end and c.
 func (n *Net) plain(c net.Conn) (net.Conn, error) {
 	if _, encrypted := c.(*tls.Conn); !encrypted || n.shared {
 		return c, nil
@@ -27,8 +24,9 @@ func (n *Net) plain(c net.Conn) (net.Conn, error) {
 		to.Close()
 		from.Close()
 	}
-	n.done.Go(func() { carry(far, c) })
-	n.done.Go(func() { carry(c, far) })
+	// Wait does not wait for them: the link is a partner's, which ends after the net.
+	go carry(far, c)
+	go carry(c, far)
 	return near, nil
 }
 
@@ -38,49 +36,6 @@ func (n *Net) ServeTLS(l net.Listener) {
 		<-n.ctx.Done()
 		l.Close()
 	})
-	n.done.Go(func() {
-		var shortage netloop.Shortage
-		for turn := 0; ; turn++ {
-			c, err := l.Accept()
-			switch {
-			case err == nil:
-				n.done.Go(func() { n.acceptTLS(tls.Server(c, n.Server), turn) })
-			case errors.Is(err, net.ErrClosed):
-				return
-			default: // too many files, say: others may close theirs
-				shortage.Tell(err)
-				pause(n.ctx, acceptRest)
-			}
-		}
-	})
-}
-
-// acceptRest is how long a listener that cannot accept pauses.
-const acceptRest = 50 * time.Millisecond
-
-func (n *Net) acceptTLS(c *tls.Conn, turn int) {
-	remote := c.RemoteAddr().String()
-	ctx, cancel := context.WithTimeout(n.ctx, helloPatience)
-	defer cancel()
-	if err := c.HandshakeContext(ctx); err != nil {
-		n.refuse(remote, err)
-		c.Close()
-		return
-	}
-	p, err := n.plain(c)
-	if err != nil {
-		n.refuse(remote, err)
-		return
-	}
-	var worker any
-	if w := n.driver.Workers(); len(w) > 0 {
-		worker = w[turn%len(w)]
-	}
-	open := func(c *netloop.Conn, worker any) netloop.Session {
-		c.Remote = remote // not that of the socket between
-		return n.Open(c, worker)
-	}
-	if err := n.driver.Adopt(p, worker, open); err != nil {
-		n.Logger.Debug("a stream came too late", "error", err)
-	}
+	server := netloop.TLSServer{Config: func() *tls.Config { return n.Server }, Open: n.Open, OpenVerified: n.Open, Refused: n.refuse}
+	n.done.Go(func() { server.Serve(n.driver, l) })
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -187,8 +188,8 @@ func gate(s *Session) func(command.Flag) reply.Error {
 }
 
 // mayDebug tells whether a client at this address may use DEBUG.
-func (l *Limits) mayDebug(remote string) bool {
-	return l.Debug == DebugAll || l.Debug == DebugLocal && isLoopback(remote)
+func (l *Limits) mayDebug(c *netloop.Conn) bool {
+	return l.Debug == DebugAll || l.Debug == DebugLocal && isLocal(c)
 }
 
 // ReapIdle closes the connections of clients that have sent nothing for longer than timeout, unless

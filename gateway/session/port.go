@@ -19,23 +19,29 @@ type Port struct {
 	Number int
 	// Cluster tells that clients here are to take the node for one of a Redis Cluster.
 	Cluster bool
+	TLS     bool
 }
 
 // Ports are a node's ports. With cluster-enabled both are a Redis Cluster's, and may be the same.
 type Ports struct {
 	Plain, Slots Port
+	Secure       Port         // tls-port: as Plain, with TLS
 	Console      atomic.Int32 // of the page for people, 0: there is none
 }
 
 // SetPorts sets the ports, before there are clients.
 func (srv *Server) SetPorts(plain, slots int, clusterEnabled bool) {
-	srv.Ports.Plain, srv.Ports.Slots = Port{srv, plain, clusterEnabled}, Port{srv, slots, true}
+	srv.Ports.Plain, srv.Ports.Slots = Port{server: srv, Number: plain, Cluster: clusterEnabled}, Port{server: srv, Number: slots, Cluster: true}
+	srv.Ports.Secure = Port{server: srv, Number: plain, Cluster: clusterEnabled, TLS: true}
 }
 
 // Open is the netloop.Opener of the port's clients.
 func (p *Port) Open(c *netloop.Conn, w any) netloop.Session {
-	return p.open(c, w, isLoopback(c.Remote), nil)
+	return p.open(c, w, isLocal(c), nil)
 }
+
+// OpenVerified is Open for a client that has shown a valid certificate, which protects the node as a password does.
+func (p *Port) OpenVerified(c *netloop.Conn, w any) netloop.Session { return p.open(c, w, true, nil) }
 
 // open opens a session. Protected mode does not refuse a trusted client. user is who it is logged in as, or nil.
 func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloop.Session {
@@ -82,7 +88,7 @@ func (p *Port) Mode() string {
 func (p *Port) Setting(name string) (value string, ok bool) {
 	switch name {
 	case "port":
-		return strconv.Itoa(p.Number), true
+		return strconv.Itoa(p.Number), p == &p.server.Ports.Slots
 	case "cluster-enabled":
 		if p.Cluster {
 			return "yes", true

@@ -148,7 +148,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		}
 	}
 	switch {
-	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn.Remote):
+	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn):
 		return info, errDebugRefused
 	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.Open():
 		return info, reply.ErrNoAuth

@@ -179,9 +179,10 @@ func (s *Session) Closed() {
 	s.Server.forget(s)
 }
 
-func isLoopback(remote string) bool {
-	a, err := netip.ParseAddrPort(remote)
-	return err == nil && a.Addr().Unmap().IsLoopback()
+// isLocal tells whether a client is on this machine.
+func isLocal(c *netloop.Conn) bool {
+	a, err := netip.ParseAddrPort(c.Remote)
+	return c.IsUnix() || err == nil && a.Addr().Unmap().IsLoopback()
 }
 
 func sortByID(list []*Session) {

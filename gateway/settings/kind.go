@@ -79,6 +79,17 @@ func (k integer) parse(_ value, text string) (value, string) {
 	return value{strconv.FormatInt(n, 10), n}, ""
 }
 
+// fileMode is the permissions of a file, in octal.
+type fileMode struct{}
+
+func (fileMode) parse(_ value, text string) (value, string) {
+	n, err := strconv.ParseUint(text, 8, 9)
+	if err != nil {
+		return value{}, "argument must be an octal number between 0 and 777 inclusive"
+	}
+	return value{strconv.FormatUint(n, 8), int64(n)}, ""
+}
+
 // choice is one of some words.
 type choice []string
 

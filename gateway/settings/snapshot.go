@@ -3,6 +3,7 @@ package settings
 import (
 	"log/slog"
 
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -15,11 +16,15 @@ type Snapshot struct {
 	Engine *engine.Config
 	Level  slog.Level // of loglevel
 	Saving *Saving
+	TLS    certs.Options
 	Users  acl.Stored // the Machine makes Limits.Users of it
 }
 
 func (s *Store) snapshot() *Snapshot {
-	return &Snapshot{Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving(), Users: storedUsers(s)}
+	return &Snapshot{
+		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving(),
+		Users: storedUsers(s), TLS: tlsOptions(s, s.values),
+	}
 }
 
 func (s *Store) limits() *session.Limits {

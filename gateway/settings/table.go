@@ -2,6 +2,7 @@ package settings
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -61,7 +62,7 @@ var (
 
 // table is every parameter there is. Those of a node, its addresses, threads and log,
 // say so; all others are the cluster's.
-var table = append([]parameter{
+var table = slices.Concat([]parameter{
 	// Who may connect, and how much each may take.
 	{name: "bind", scope: node, kind: words{}, start: "127.0.0.1", only: fixedPort},
 	{name: "port", scope: node, kind: integer{min: 0, max: 65535}, start: "6379", only: "Unable to listen on this port: " + fixedPort},
@@ -85,7 +86,7 @@ var table = append([]parameter{
 	{name: "proto-max-bulk-len", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, start: "536870912"},
 	{name: "enable-debug-command", scope: node, kind: choice{"no", "yes", "local"}, start: "no", immutable: true},
 	{name: "unixsocket", scope: node, kind: words{}, immutable: true},
-	{name: "unixsocketperm", scope: node, kind: anyInt, start: "0", immutable: true},
+	{name: "unixsocketperm", scope: node, kind: fileMode{}, start: "0", immutable: true},
 
 	// The node.
 	{name: "databases", kind: integer{min: 1, max: 16}, start: "16", immutable: true, only: databases, kept: databases},
@@ -195,4 +196,4 @@ var table = append([]parameter{
 	{name: "latency-monitor-threshold", kind: anyLong, start: "0"},
 	{name: "latency-tracking", kind: toggle{}, start: "yes"},
 	{name: "latency-tracking-info-percentiles", kind: percentiles{}, start: "50 99 99.9"},
-}, ignored...)
+}, tlsTable, ignored)

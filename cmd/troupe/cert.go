@@ -1,0 +1,197 @@
+package main
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/bench/terminal"
+)
+
+const certHelp = `Makes all that an encrypted cluster needs: a folder for each HOST, which a node takes with --tls-dir, and
+one for clients. A HOST is the address or name at which a node is reached, or several with commas; a node
+that is advertised by name needs its address too. Without a HOST it is this machine.
+
+    troupe cert 10.0.0.1 10.0.0.2 db3.example.com,10.0.0.3
+
+The first run also makes the cluster's own authorities: one for nodes and one for clients, so that no
+client can pass for a node. Later runs use them, to add nodes or clients, or to renew certificates, which
+last two years. A running node takes new files at once.`
+
+// The files in a folder that `troupe cert` makes.
+const (
+	caFile       = "ca.pem"         // the authority of nodes
+	clientCAFile = "clients-ca.pem" // that of clients
+	certFile     = "cert.pem"
+	keyFile      = "key.pem"
+	gossipFile   = "gossip.key"
+
+	authorityDir = "authority"
+	usualClient  = "client"
+)
+
+func certCommand() *cobra.Command {
+	var out string
+	var clients []string
+	cmd := &cobra.Command{
+		Use:   "cert [HOST]...",
+		Short: "Make certificates and keys for an encrypted cluster",
+		Long:  certHelp,
+		Args:  cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, hosts []string) error {
+			if len(hosts)+len(clients) == 0 {
+				hosts = []string{"127.0.0.1"}
+			}
+			return makeCerts(c.OutOrStdout(), out, hosts, clients)
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "troupe-tls", "`folder` for all of it")
+	cmd.Flags().StringSliceVar(&clients, "client", nil, "`names` of clients to make folders for, with commas; the first run makes one called "+usualClient)
+	return cmd
+}
+
+var hostName = regexp.MustCompile(`^(\*\.)?\w[\w.-]*$`)
+
+// checkNames refuses names that cannot be in a certificate, or whose folder would be another's.
+func checkNames(out string, hosts, clients []string) error {
+	for name := range strings.SplitSeq(strings.Join(slices.Concat(hosts, clients), ","), ",") {
+		if net.ParseIP(name) == nil && !hostName.MatchString(name) || name == authorityDir {
+			return fmt.Errorf("%s: give an address or a name, without a port", terminal.Quote(name))
+		}
+	}
+	for _, name := range clients {
+		_, err := os.Stat(filepath.Join(out, name, gossipFile))
+		if err == nil || slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
+			return fmt.Errorf("--client %s: that is the name of a node's folder: give another one", name)
+		}
+	}
+	return nil
+}
+
+func makeCerts(w io.Writer, out string, hosts, clients []string) error {
+	_, err := os.Stat(filepath.Join(out, authorityDir))
+	first := errors.Is(err, fs.ErrNotExist)
+	if first && len(clients) == 0 {
+		clients = []string{usualClient}
+	}
+	if err := checkNames(out, hosts, clients); err != nil {
+		return err
+	}
+	a, err := openAuthority(out, first)
+	if err != nil {
+		return err
+	}
+	var firsts []string
+	for _, list := range hosts {
+		names := strings.Split(list, ",")
+		firsts = append(firsts, names[0])
+		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, gossipFile: a.gossip}
+		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), more); err != nil {
+			return err
+		}
+	}
+	for _, name := range clients {
+		if err := issue(out, a.clients, []string{name}, map[string][]byte{caFile: a.nodes.Cert}); err != nil {
+			return err
+		}
+	}
+	explainCerts(w, out, firsts, clients, first)
+	return nil
+}
+
+// authority is the secrets of a cluster.
+type authority struct {
+	nodes, clients transport.Pair
+	gossip         []byte // in base64
+}
+
+// openAuthority reads the authority in out, or makes it.
+func openAuthority(out string, create bool) (a authority, err error) {
+	dir := filepath.Join(out, authorityDir)
+	files := map[string]*[]byte{
+		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, gossipFile: &a.gossip,
+	}
+	if !create {
+		for name, into := range files {
+			if *into, err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+				break
+			}
+		}
+		return a, err
+	}
+	if earlier, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(earlier) > 0 {
+		return a, fmt.Errorf("%s is missing: put it back, or begin another cluster with another --out", dir)
+	}
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	a.gossip = append(base64.StdEncoding.AppendEncode(nil, key), '\n')
+	if a.nodes, err = transport.MakeAuthority("Troupe nodes"); err == nil {
+		a.clients, err = transport.MakeAuthority("Troupe clients")
+	}
+	for name, text := range files {
+		if err == nil {
+			err = writeSecret(dir, name, *text)
+		}
+	}
+	return a, err
+}
+
+// issue writes a certificate for names, its key, and further files into the folder of the first name.
+func issue(out string, by transport.Pair, names []string, files map[string][]byte) error {
+	pair, err := transport.MakeCertificate(by, names...)
+	files[certFile], files[keyFile] = pair.Cert, pair.Key
+	for name, text := range files {
+		if err == nil {
+			err = writeSecret(filepath.Join(out, names[0]), name, text)
+		}
+	}
+	return err
+}
+
+func writeSecret(dir, name string, text []byte) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, name), text, 0o600)
+}
+
+// explainCerts tells what to do with the folders.
+func explainCerts(w io.Writer, out string, hosts, clients []string, first bool) {
+	show := func(format string, args ...any) {
+		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Strong(fmt.Sprintf(format, args...)))
+	}
+	in := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
+	join, node := "", "<node>"
+	if first && len(hosts) > 1 {
+		join = fmt.Sprintf(" --join %s --bootstrap-expect %d", strings.Join(hosts, ","), len(hosts))
+	}
+	if len(hosts) > 0 {
+		node = hosts[0]
+		fmt.Fprintln(w, "Copy each node's folder to its machine, and start the node there:")
+	}
+	for _, host := range hosts {
+		show("%s --tls-dir %s --bind %s%s", terminal.Program(), in(host), host, join)
+	}
+	if len(hosts) > 0 && !first {
+		fmt.Fprintln(w, "A new node needs --join as well. One that runs takes its new files without a restart.")
+	}
+	for _, name := range clients {
+		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
+		show("redis-cli -h %s --tls --cacert %s --cert %s --key %s", node, in(name, caFile), in(name, certFile), in(name, keyFile))
+		show("%s cluster status --host %s --tls-dir %s", terminal.Program(), node, in(name))
+	}
+	if first {
+		fmt.Fprintf(w, "Keep %s secret, and off the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))
+	}
+}

@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/freeport"
+)
+
+func somePorts(t *testing.T, n int) []int {
+	ports, err := freeport.Find(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ports
+}
+
+// background runs a node with these flags until stop is called, or the test ends.
+func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	out = &buffer{}
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := commandTo(ctx, out, strings.Fields("node --save= "+fmt.Sprintf(format, args...))...); err != nil {
+			t.Error(err)
+		}
+	})
+	stop = func() {
+		cancel(errOver)
+		running.Wait()
+	}
+	t.Cleanup(stop)
+	return out, stop
+}
+
+// says runs a command line, and looks for want in its output or its error.
+func says(t *testing.T, want, format string, args ...any) {
+	t.Helper()
+	line := fmt.Sprintf(format, args...)
+	if out, err := command(t.Context(), strings.Fields(line)...); !strings.Contains(fmt.Sprint(out, err), want) {
+		t.Errorf("%s: got %s%v, want %q", line, out, err, want)
+	}
+}
+
+// answers sends a command on a new connection, and looks for want in the reply or the error.
+func answers(t *testing.T, r remote, line, want string) {
+	t.Helper()
+	defer r.close()
+	if got, err := r.ask(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
+		t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
+	}
+}
+
+// TestEncryptedCluster goes the way that `troupe cert` shows.
+func TestEncryptedCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	says(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
+	ports := somePorts(t, 8)
+	var outs []*buffer
+	for i := range 2 {
+		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --slots-port %d --cluster encrypted "+
+			"--join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2", ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
+		outs = append(outs, out)
+	}
+	for _, out := range outs {
+		out.await(t, "(TLS) with 16 shards")
+	}
+	says(t, "2 nodes", "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
+	says(t, "speaks TLS", "cluster status --port %d", ports[0])
+	says(t, "speaks TLS", "cluster status --port %d", ports[6])
+	says(t, "is not trusted", "cluster status --port %d --tls", ports[0])
+
+	config, _ := clientTLS{dir: "troupe-tls/client"}.config()
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: patience})
+	defer c.Close()
+	large := strings.Repeat("0123456789", 200_000)
+	for _, key := range []string{"a", "b", "c"} {
+		if err := c.Set(t.Context(), key, large, 0).Err(); err != nil || c.Get(t.Context(), key).Val() != large {
+			t.Fatalf("%s: %v", key, err)
+		}
+	}
+	node := remote{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
+	answers(t, node, "WAIT 1 0", "1") // copies go over TLS too
+	answers(t, node, "ACL SETUSER app on >p +@read", "OK")
+	says(t, "log in as another one with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
+
+	anonymous := &tls.Config{RootCAs: config.RootCAs}
+	for _, c := range []struct {
+		config *tls.Config
+		path   string
+		want   int
+	}{{anonymous, "health", http.StatusOK}, {anonymous, "view", http.StatusForbidden}, {config, "view", http.StatusOK}} {
+		browser := http.Client{Transport: &http.Transport{TLSClientConfig: c.config, DisableKeepAlives: true}}
+		r, err := browser.Get(fmt.Sprintf("https://127.0.0.1:%d/%s", ports[4], c.path))
+		if err != nil || r.Body.Close() != nil || r.StatusCode != c.want {
+			t.Errorf("%s: %v, %v", c.path, r, err)
+		}
+	}
+}
+
+// TestTLSDirectives: Redis's settings hold, and certificates change while the node runs.
+func TestTLSDirectives(t *testing.T) {
+	t.Chdir(t.TempDir())
+	says(t, "Keep a/authority", "cert --out a")
+	says(t, "Keep b/authority", "cert --out b")
+	ports := somePorts(t, 2)
+	flags := fmt.Sprintf("--isolated --cluster-enabled yes --console-port 0 --port %d --tls-port %d", ports[0], ports[1])
+	says(t, "--tls-cert-file: TLS needs this file", "node %s", flags)
+	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
+	says(t, "or say tls-auth-clients no", "node %s", flags)
+	out, _ := background(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
+	out.await(t, "Ctrl-C")
+
+	plain := remote{host: "127.0.0.1", port: ports[0]}
+	with := func(c clientTLS) remote { return remote{host: "127.0.0.1", port: ports[1], tls: c} }
+	old, anonymous := with(clientTLS{dir: "a/client"}), with(clientTLS{ca: "a/client/ca.pem"})
+	stranger := with(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
+	const refused = "the node at" // it may see the alert, or the end of the connection
+	answers(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
+	answers(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
+	answers(t, anonymous, "PING", refused)
+	answers(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
+	answers(t, anonymous, "PING", "PONG")
+	answers(t, stranger, "PING", refused)
+	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1", "tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
+		answers(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
+	}
+	answers(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
+	before, err := old.dial()
+	if err != nil || before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
+		t.Fatalf("not the cipher that was set: %v", err)
+	}
+	defer before.Close()
+
+	for _, file := range []string{certFile, clientCAFile, keyFile} {
+		answers(t, old, "PING", "PONG") // the old files serve until the new ones fit together
+		if err := os.Rename("b/127.0.0.1/"+file, "a/127.0.0.1/"+file); err != nil {
+			t.Fatal(err)
+		}
+		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour)) // both may be of one tick of the clock
+	}
+	answers(t, old, "PING", "is not trusted")
+	answers(t, with(clientTLS{dir: "b/client"}), "PING", "PONG")
+	fmt.Fprint(before, "QUIT\r\n")
+	if got, err := io.ReadAll(before); string(got) != "+OK\r\n" || err != nil {
+		t.Errorf("a connection from before: %q, %v", got, err)
+	}
+	cli := exec.Command("redis-cli", "-p", fmt.Sprint(ports[1]), "--tls", "--cacert", "b/client/ca.pem", "--cert", "b/client/cert.pem", "--key", "b/client/key.pem", "PING")
+	if got, err := cli.CombinedOutput(); string(got) != "PONG\n" && os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
+		t.Errorf("redis-cli: %s, %v", got, err)
+	}
+}
+
+func TestUnixSocket(t *testing.T) {
+	t.Chdir(t.TempDir())
+	left, err := net.ListenUnix("unix", &net.UnixAddr{Name: "s"}) // as after kill -9
+	if err != nil {
+		t.Fatal(err)
+	}
+	left.SetUnlinkOnClose(false)
+	left.Close()
+	out, stop := background(t, "--cluster socket%d --port 0 --unixsocket s --unixsocketperm 660 --enable-debug-command local", os.Getpid())
+	out.await(t, "listens on s with")
+	if info, err := os.Stat("s"); err != nil || info.Mode().Perm() != 0o660 {
+		t.Errorf("%v, %v", info, err)
+	}
+	says(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
+	says(t, "1 node", "cluster status --socket s")
+	node := remote{socket: "s"}
+	answers(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
+	answers(t, node, "CLIENT INFO", "flags=U")
+	answers(t, node, "DEBUG SLEEP 0", "OK")
+	for range 20 { // a client that closes at once is heard
+		c, _ := node.dial()
+		fmt.Fprint(c, "RPUSH list sent\r\n")
+		c.Close()
+		answers(t, node, "BLMOVE list done LEFT LEFT 0", "sent")
+	}
+	stop()
+	if left, _ := filepath.Glob("*"); len(left) > 0 {
+		t.Errorf("%q is left", left)
+	}
+}
+
+func TestSeveralAddresses(t *testing.T) {
+	if l, err := net.Listen("tcp", "127.0.0.2:0"); err != nil || l.Close() != nil {
+		t.Skip("this system has one loopback address")
+	}
+	ports := somePorts(t, 2)
+	out, _ := background(t, "--isolated --console-port 0 --port %d --slots-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
+	out.await(t, fmt.Sprintf("listens on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
+	for _, port := range ports {
+		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node answers"} {
+			answers(t, remote{host: host, port: port}, "PING", want)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Options are the settings of these names, with "tls-" before them.
+type Options struct {
+	CertFile, KeyFile     string
+	CACertFile, CACertDir string
+	AuthClients           string // yes, no or optional
+	Protocols             string
+	Ciphers, Ciphersuites string
+	SessionCaching        bool
+	SessionCacheTimeout   time.Duration
+}
+
+// Error is why a setting cannot be used.
+type Error struct{ Setting, Why string }
+
+func (e *Error) Error() string { return e.Setting + ": " + e.Why }
+
+// Load reads the files, and returns the configuration of a server. Its error is an *Error.
+func (o *Options) Load() (*tls.Config, error) {
+	c := &tls.Config{
+		SessionTicketsDisabled:      !o.SessionCaching || o.SessionCacheTimeout == 0,
+		DynamicRecordSizingDisabled: true, // each record is a system call
+	}
+	for _, part := range []func(*tls.Config) error{o.certificate, o.authorities, o.versions, o.ciphers} {
+		if err := part(c); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func readFile(setting, name string) ([]byte, error) {
+	if name == "" {
+		return nil, &Error{setting, "TLS needs this file; `troupe cert` makes all that it needs"}
+	}
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, &Error{setting, fmt.Sprintf("%s: %v", name, errors.Unwrap(err))}
+	}
+	return text, nil
+}
+
+func (o *Options) certificate(c *tls.Config) error {
+	cert, err := readFile("tls-cert-file", o.CertFile)
+	if err != nil {
+		return err
+	}
+	key, err := readFile("tls-key-file", o.KeyFile)
+	if err != nil {
+		return err
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	switch {
+	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
+		return &Error{"tls-key-file", "keys with a passphrase are not supported: `openssl pkey -in " + o.KeyFile + "` removes it"}
+	case err != nil:
+		return &Error{"tls-cert-file", fmt.Sprintf("%s with the key %s: %v", o.CertFile, o.KeyFile, err)}
+	}
+	c.Certificates = []tls.Certificate{pair}
+	return nil
+}
+
+// authorityFiles returns the files that may have certificates of authorities.
+func (o *Options) authorityFiles() []string {
+	names := []string{o.CACertFile}
+	entries, _ := os.ReadDir(o.CACertDir) // authorities tells of a folder that cannot be read
+	for _, e := range entries {
+		names = append(names, filepath.Join(o.CACertDir, e.Name()))
+	}
+	return names
+}
+
+func (o *Options) authorities(c *tls.Config) error {
+	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
+	c.ClientCAs = x509.NewCertPool() // never the system's
+	inFile, inDir := false, false
+	for i, name := range o.authorityFiles() {
+		text, _ := os.ReadFile(name)
+		if c.ClientCAs.AppendCertsFromPEM(text) {
+			inFile, inDir = inFile || i == 0, inDir || i > 0
+		}
+	}
+	switch {
+	case o.CACertFile != "" && !inFile:
+		return &Error{"tls-ca-cert-file", o.CACertFile + " cannot be read, or has no certificate"}
+	case o.CACertDir != "" && !inDir:
+		return &Error{"tls-ca-cert-dir", o.CACertDir + " cannot be read, or has no certificate"}
+	case c.ClientAuth != tls.NoClientCert && !inFile && !inDir:
+		return &Error{"tls-ca-cert-file", "give the authority that signs the certificates of clients, or say tls-auth-clients no"}
+	}
+	return nil
+}
+
+func (o *Options) versions(c *tls.Config) error {
+	var all []uint16
+	for word := range strings.FieldsSeq(strings.ToLower(o.Protocols)) {
+		all = append(all, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
+	}
+	if slices.Contains(all, 0) {
+		return &Error{"tls-protocols", "give TLSv1.2, TLSv1.3 or both"}
+	}
+	if c.MinVersion = tls.VersionTLS12; len(all) > 0 {
+		c.MinVersion, c.MaxVersion = slices.Min(all), slices.Max(all)
+	}
+	return nil
+}
+
+// suites are the ciphers of TLS 1.2 that a node offers, by OpenSSL's names. All have forward secrecy and authenticated encryption.
+var suites = map[string]uint16{
+	"ECDHE-ECDSA-AES128-GCM-SHA256": tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+	"ECDHE-ECDSA-AES256-GCM-SHA384": tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+	"ECDHE-ECDSA-CHACHA20-POLY1305": tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+	"ECDHE-RSA-AES128-GCM-SHA256":   tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	"ECDHE-RSA-AES256-GCM-SHA384":   tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+	"ECDHE-RSA-CHACHA20-POLY1305":   tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+}
+
+// OpenSSL's groups of ciphers that have all of suites, and those that have none.
+var (
+	allSuites = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
+	noSuites  = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 SHA1 RC4 DES 3DES @STRENGTH")
+)
+
+// ciphers reads OpenSSL's lists of ciphers. It refuses what it does not understand, as that may be meant to forbid one.
+func (o *Options) ciphers(c *tls.Config) error {
+	for _, name := range []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"} {
+		if o.Ciphersuites != "" && !strings.Contains(o.Ciphersuites, name) {
+			return &Error{"tls-ciphersuites", "ciphers of TLS 1.3 cannot be switched off, such as " + name + ": leave this setting out"}
+		}
+	}
+	allowed, forbidden := map[string]bool{}, map[string]bool{}
+	for word := range strings.FieldsFuncSeq(o.Ciphers, func(r rune) bool { return strings.ContainsRune(":, ", r) }) {
+		name, into := strings.TrimLeft(word, "!-"), allowed
+		if name != word {
+			into = forbidden
+		}
+		switch {
+		case slices.Contains(allSuites, name):
+			into["ALL"] = true
+		case strings.Contains(name, "-") || slices.Contains(noSuites, name):
+			into[name] = true
+		default:
+			return &Error{"tls-ciphers", word + " is not supported: name ciphers one by one, such as ECDHE-RSA-AES256-GCM-SHA384"}
+		}
+	}
+	for name, id := range suites {
+		if (o.Ciphers == "" || allowed["ALL"] || allowed[name]) && !forbidden["ALL"] && !forbidden[name] {
+			c.CipherSuites = append(c.CipherSuites, id)
+		}
+	}
+	if len(c.CipherSuites) == 0 {
+		return &Error{"tls-ciphers", "a node has none of these ciphers, only those with ECDHE and GCM or CHACHA20"}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package netloop
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
+
+// TLS. A handshake is long and crypto/tls cannot suspend one, so it has a goroutine. Then a driver adopts the connection,
+// and an event loop encrypts and decrypts as it writes and reads (tls_linux.go).
+
+const (
+	// handshakeWait is how long a handshake may take.
+	handshakeWait = 10 * time.Second
+	// maxHandshakes is how many of a listener may be under way. Further connections wait to be accepted.
+	maxHandshakes = 4096
+)
+
+// carrier is what a tls.Conn reads and writes. An event loop replaces the connection in it by one that never blocks.
+type carrier struct{ net.Conn }
+
+// TLSClient is tls.Client for a connection that a driver will adopt after its handshake.
+func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
+	return tls.Client(&carrier{sock}, config)
+}
+
+// TLSServer says how connections with TLS are accepted. Its functions are called on any goroutine.
+type TLSServer struct {
+	// Config returns the configuration for one handshake.
+	Config func() *tls.Config
+	// Open opens connections, and OpenVerified those whose client has shown a valid certificate.
+	Open, OpenVerified Opener
+	// Refused is told of a handshake that has failed.
+	Refused func(remote string, err error)
+}
+
+// Serve gives the connections of l to the driver. It returns when l is closed and its handshakes have ended.
+func (s TLSServer) Serve(d Driver, l net.Listener) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var handshakes sync.WaitGroup
+	defer handshakes.Wait()
+	defer cancel()
+	var shortage Shortage
+	room := make(chan struct{}, maxHandshakes)
+	for {
+		switch sock, err := l.Accept(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // too many files, say: others may close theirs
+			shortage.Tell(err)
+			time.Sleep(acceptRest)
+		default:
+			room <- struct{}{}
+			handshakes.Go(func() {
+				if err := s.accept(ctx, d, sock); err != nil && ctx.Err() == nil {
+					s.Refused(sock.RemoteAddr().String(), err)
+				}
+				<-room
+			})
+		}
+	}
+}
+
+func (s TLSServer) accept(ctx context.Context, d Driver, sock net.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, handshakeWait)
+	defer cancel()
+	c := tls.Server(&carrier{sock}, s.Config())
+	if err := c.HandshakeContext(ctx); err != nil {
+		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
+			_, _ = sock.Write([]byte("-ERR this port speaks TLS only: connect with TLS, such as redis-cli --tls\r\n"))
+		}
+		sock.Close()
+		return err
+	}
+	if len(c.ConnectionState().VerifiedChains) > 0 {
+		return spread(d, c, s.OpenVerified)
+	}
+	return spread(d, c, s.Open)
+}
