@@ -30,12 +30,6 @@ func writeEach[T any](w *reply.Writer, list []T, text func(T) string) {
 	}
 }
 
-func writeBulks(w *reply.Writer, list ...string) {
-	for _, text := range list {
-		w.BulkString(text)
-	}
-}
-
 func aclGetuser(s *session.Session, r *session.LocalCall) {
 	u, w := usersOf(s.Server).Find(string(r.Args[2])), r.Out
 	if u == nil {
@@ -43,15 +37,15 @@ func aclGetuser(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	rules := func(s *acl.Selector) {
-		writeBulks(w, "commands", s.Commands(), "keys", s.Keys(), "channels", s.Channels())
+		writeTexts(w, "commands", s.Commands(), "keys", s.Keys(), "channels", s.Channels())
 	}
 	w.Map(6)
 	w.BulkString("flags")
 	w.Set(len(u.Flags()))
-	writeBulks(w, u.Flags()...)
+	writeTexts(w, u.Flags()...)
 	w.BulkString("passwords")
 	w.Array(len(u.Passwords))
-	writeBulks(w, u.Passwords...)
+	writeTexts(w, u.Passwords...)
 	rules(u.Selectors[0])
 	w.BulkString("selectors")
 	w.Array(len(u.Selectors) - 1)
@@ -74,7 +68,7 @@ func aclCat(s *session.Session, r *session.LocalCall) {
 	case !oneOption(r):
 	case len(r.Args) == 2:
 		r.Out.Array(len(command.CategoryNames()))
-		writeBulks(r.Out, command.CategoryNames()...)
+		writeTexts(r.Out, command.CategoryNames()...)
 	case command.ParseCategory(name) == 0:
 		r.Out.Error(reply.Error("ERR Unknown category '" + oneLine(name[:min(len(name), maxEcho)]) + "'"))
 	default:

@@ -57,7 +57,7 @@ func aclLogHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	for _, e := range list {
 		w.Int(e.Count)
 		w.Int(e.At)
-		writeBulks(w, e.Reason, e.Context, e.Object, e.User, e.Client)
+		writeTexts(w, e.Reason, e.Context, e.Object, e.User, e.Client)
 	}
 }
 
@@ -84,8 +84,8 @@ func writeDenials(w *reply.Writer, list []access.Entry) {
 		w.Map(7)
 		w.BulkString("count")
 		w.Int(e.Count)
-		writeBulks(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User, "age-seconds")
+		writeTexts(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User, "age-seconds")
 		w.Double(float64(max(now-e.At, 0)) / 1000)
-		writeBulks(w, "client-info", e.Client)
+		writeTexts(w, "client-info", e.Client)
 	}
 }

@@ -164,3 +164,38 @@ func openAccess() session.Access {
 	users, _ := acl.Read(nil, acl.Stored{})
 	return session.Access{Users: users}
 }
+
+// BenchmarkUsers is what a user's rules cost a pipeline of 16 GETs.
+func BenchmarkUsers(b *testing.B) {
+	for _, rules := range []string{"on", "-@dangerous", "-@dangerous resetkeys ~other:* ~app:*"} {
+		b.Run(rules, func(b *testing.B) {
+			c, in := newClient(b), []byte(strings.Repeat(encode("GET app:1"), 16))
+			restrict(b, c, rules)
+			for b.Loop() {
+				c.run(in)
+			}
+		})
+	}
+}
+
+func TestRulesDoNotAllocate(t *testing.T) {
+	c, in := newClient(t), []byte(encode("SET app:1 v")+encode("MGET app:1 app:2"))
+	restrict(t, c, "-@dangerous resetkeys ~a-pattern-of-more-than-thirty-two-bytes:* ~app:*")
+	if out := string(c.run(in)); !strings.HasPrefix(out, "+OK\r\n*2") {
+		t.Fatal(out)
+	}
+	if n := testing.AllocsPerRun(200, func() { c.run(in) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+// restrict applies rules to the default user.
+func restrict(t testing.TB, c *client, rules string) {
+	l := *c.server.Limits.Load()
+	d := l.Users.Draft(acl.Grammar{Table: c.server.Table})
+	if err := d.Set(acl.DefaultName, strings.Fields(rules)); err != nil {
+		t.Fatal(err)
+	}
+	l.Users, _ = acl.Read(c.server.Table, d.Store("secret"))
+	c.server.Limits.Store(&l)
+}
