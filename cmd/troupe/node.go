@@ -31,10 +31,10 @@ On one machine nodes find each other and are one cluster: start as many as you l
 Over a network they join only those that they are told of, and encrypt what they say to each other.
 These three, one on each machine, found a cluster as soon as all of them are there:
 
-    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once; each machine gets its folder
+    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once
     export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3
     export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe
-    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1     # and 10.0.0.2, 10.0.0.3
+    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1
 
 One that comes later gives --join too, and no --bootstrap-expect. Any node answers for all keys, and
 ` + "`troupe cluster status`" + ` shows how the cluster is. Most of the nodes that vote (at most five do) must be up.

@@ -59,7 +59,7 @@ type clientTLS struct {
 }
 
 func (c *clientTLS) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.dir, "tls-dir", "", "`folder` that 'troupe cert' has made for a client, in place of the next four")
+	f.StringVar(&c.dir, "tls-dir", "", "`folder` that 'troupe cert' has made for a client, in place of --tls, --cacert, --cert and --key")
 	f.BoolVar(&c.on, "tls", false, "connect with TLS")
 	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the authority of the node's certificate (the system's)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with a certificate to show to the node")

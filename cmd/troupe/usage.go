@@ -16,7 +16,7 @@ import (
 // which sections are named here.
 const section = "troupe_section"
 
-var sections = []string{"Clients", "Data", "Cluster", "Addresses between nodes", "Encryption between nodes", "Others"}
+var sections = []string{"Clients", "Users", "Encryption for clients", "Data", "Cluster", "Addresses between nodes", "Encryption between nodes", "Others"}
 
 // under puts flags into a section of the help.
 func under(f *pflag.FlagSet, name string, flags ...string) {

@@ -208,11 +208,11 @@ func each(t *testing.T, f func(t *testing.T, h *house)) {
 			if name == withTLS {
 				h.secure = h.addr
 				go tlsServer(t, h.Open).Serve(h.driver, l)
+				h.driver = withListener{h.driver, l}
 			} else if err := h.driver.Serve(l, h.Open); err != nil {
 				t.Fatal(err)
 			}
 			f(t, h)
-			l.Close()
 			h.driver.Close()
 			if h.opened != h.closed || len(h.sessions) != 0 {
 				t.Errorf("%d sessions were opened, %d closed", h.opened, h.closed)

@@ -12,6 +12,17 @@ import (
 // withTLS is the name of the driver whose clients speak TLS.
 const withTLS = "epoll with TLS"
 
+// withListener is a driver that closes a listener with itself.
+type withListener struct {
+	Driver
+	l net.Listener
+}
+
+func (d withListener) Close() {
+	d.l.Close()
+	d.Driver.Close()
+}
+
 func tlsServer(t *testing.T, open Opener) TLSServer {
 	pair, _ := transport.MakeAuthority("test")
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
