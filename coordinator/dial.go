@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
 )
 
 // dial implements saga.Dial.
@@ -18,6 +21,21 @@ func dial(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) 
 		return nil, err
 	}
 	return &impatient{c, timeout}, nil
+}
+
+// DialTLS returns a saga.Dial that speaks TLS. config is called for each connection.
+func DialTLS(config func() (*tls.Config, error)) saga.Dial {
+	return func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
+		with, err := config()
+		if err != nil {
+			return nil, err
+		}
+		c, err := tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", net.JoinHostPort(host, port), with)
+		if err != nil {
+			return nil, err
+		}
+		return &impatient{c, timeout}, nil
+	}
 }
 
 // refused is a connection that the other side does not want. As in Redis, that is noticed when it is written to.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
@@ -67,6 +69,9 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 		if g.at.certs, err = certs.NewSource(machine.tls, g.log); err != nil {
 			return fmt.Errorf("--%w", err)
 		}
+	}
+	if store.Value("tls-cluster") == "yes" { // MIGRATE speaks TLS then, as in Redis
+		g.Node.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return certs.Client(store.Value) })
 	}
 	return cfg.Users.start(g.Server)
 }

@@ -38,7 +38,7 @@ var largeTypes = map[string]size{
 	"coordinator/script.vm":         {19, 181},
 	"gateway.Config":                {19, 1},
 	"gateway/netloop.loop":          {21, 20},
-	"gateway/peer.Net":              {18, 41},
+	"gateway/peer.Net":              {18, 40},
 	"gateway/peer.serving":          {16, 22},
 	"gateway/peer.stream":           {19, 22},
 	"gateway/pubsub.Hub":            {17, 46},

@@ -129,7 +129,7 @@ func TestEveryDirective(t *testing.T) {
 	ours, theirs := settingsOf(t, c), settingsOf(t, dial(t, target.StartRedis(t, path).Addr))
 	inForceOrNamed(t, path, p.stdout.String(), ours, theirs, "port")
 	for name := range theirs {
-		if _, ok := ours[name]; !ok && !strings.HasPrefix(name, "tls-") && !strings.HasPrefix(name, "master") {
+		if _, ok := ours[name]; !ok && !strings.HasPrefix(name, "master") {
 			t.Errorf("CONFIG GET does not have %s", name)
 		}
 	}

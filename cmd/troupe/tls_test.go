@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 )
 
@@ -161,6 +162,37 @@ func TestTLSDirectives(t *testing.T) {
 	if got, err := cli.CombinedOutput(); string(got) != "PONG\n" && os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
 		t.Errorf("redis-cli: %s, %v", got, err)
 	}
+}
+
+// TestTLSWithRedis: a node and a redis-server that both want certificates exchange keys in every way.
+func TestTLSWithRedis(t *testing.T) {
+	dir, ports := t.TempDir(), somePorts(t, 2)
+	says(t, "Keep", "cert --out %s", dir)
+	dir += "/127.0.0.1"
+	files := fmt.Sprintf("--tls-cert-file %[1]s/cert.pem --tls-key-file %[1]s/key.pem --tls-ca-cert-file %[1]s/ca.pem --tls-replication yes", dir)
+	target.StartRedis(t, strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
+	out, _ := background(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
+	out.await(t, "Ctrl-C")
+	theirs := remote{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
+	ours := remote{host: "127.0.0.1", port: ports[1], tls: theirs.tls}
+	arrives := func(at remote, want string) {
+		defer at.close()
+		for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+			if got, err := at.ask("GET", "k"); got == want {
+				return
+			} else if time.Now().After(end) {
+				t.Fatalf("got %q, %v, want %s", got, err, want)
+			}
+		}
+	}
+	answers(t, ours, "SET k migrated", "OK")
+	answers(t, ours, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", theirs.port), "OK")
+	answers(t, ours, fmt.Sprint("REPLICAOF 127.0.0.1 ", theirs.port), "OK")
+	arrives(ours, "migrated")
+	answers(t, ours, "REPLICAOF NO ONE", "OK")
+	answers(t, ours, "SET k exported", "OK")
+	answers(t, theirs, fmt.Sprint("REPLICAOF 127.0.0.1 ", ours.port), "OK")
+	arrives(theirs, "exported")
 }
 
 func TestUnixSocket(t *testing.T) {

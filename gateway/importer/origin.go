@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -77,8 +78,12 @@ type server struct {
 func (o *origin) dial(ctx context.Context, addr string) (*server, error) {
 	plain := &net.Dialer{Timeout: answerWait}
 	dial := plain.DialContext
-	if o.url.Scheme == "rediss" {
-		dial = (&tls.Dialer{NetDialer: plain}).DialContext
+	if o.url.Scheme == "rediss" || o.srv.Config.Value("tls-replication") == "yes" {
+		config, err := certs.Client(o.srv.Config.Value)
+		if err != nil {
+			return nil, err
+		}
+		dial = (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
 	}
 	socket, err := dial(ctx, "tcp", addr)
 	if err != nil {

@@ -2,7 +2,6 @@ package session
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -32,7 +31,7 @@ func (srv *Server) wide(cmd *command.Info, args [][]byte) bool {
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
 	writes := func(q saga.Queued) bool {
-		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || strings.HasPrefix(q.Cmd.FullName, "acl|"))
+		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd))
 	}
 	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 && !slices.ContainsFunc(queue, writes) {
 		return nil

@@ -88,17 +88,19 @@ func UsersChanged(srv *Server) {
 }
 
 // followUser gives a session its user's present rules. It closes the connection if the user was deleted or may not have its
-// subscriptions any more. A command that is under way is answered first: it may be the one that deleted the user.
+// subscriptions any more. A command that may be the one that deleted the user is answered first.
 func followUser(s *Session, users *acl.Users) {
 	s.User = users.Now(s.User)
 	switch deleted := s.User == acl.Nobody; {
-	case s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s), deleted && (s.blocked != nil || s.Conn.EndOnHangup):
+	case deleted && s.last != nil && (s.last.Row == &execRow || isACL(s.last)):
+		closeDeleted(s)
+	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s):
 		s.Conn.CloseAfterReply() // it gets no more messages
 		s.Kill()
-	case deleted:
-		closeDeleted(s)
 	}
 }
+
+func isACL(info *command.Info) bool { return info.Parent != nil && info.Parent.Name == "acl" }
 
 func closeDeleted(s *Session) {
 	if !s.Conn.Paused() && s.Replies.len() == 0 {

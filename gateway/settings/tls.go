@@ -19,6 +19,9 @@ var tlsTable = []parameter{
 	{name: "tls-key-file", scope: node, kind: words{}},
 	{name: "tls-ca-cert-file", scope: node, kind: words{}},
 	{name: "tls-ca-cert-dir", scope: node, kind: words{}},
+	{name: "tls-client-cert-file", scope: node, kind: words{}},
+	{name: "tls-client-key-file", scope: node, kind: words{}},
+	{name: "tls-replication", kind: toggle{}, start: "no"}, // the cluster's, as any node may follow a master
 	{name: "tls-auth-clients", scope: node, kind: choice{"no", "yes", "optional"}, start: "yes"},
 	{name: "tls-protocols", scope: node, kind: words{}},
 	{name: "tls-ciphers", scope: node, kind: words{}},
