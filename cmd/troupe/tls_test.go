@@ -78,7 +78,7 @@ func TestEncryptedCluster(t *testing.T) {
 	for _, out := range outs {
 		out.await(t, "(TLS) with 16 shards")
 	}
-	says(t, "2 nodes", "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
+	says(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
 	says(t, "speaks TLS", "cluster status --port %d", ports[0])
 	says(t, "speaks TLS", "cluster status --port %d", ports[6])
 	says(t, "is not trusted", "cluster status --port %d --tls", ports[0])
@@ -209,7 +209,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	says(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
-	says(t, "1 node", "cluster status --socket s")
+	says(t, "SHARDS", "cluster status --socket s")
 	node := remote{socket: "s"}
 	answers(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
 	answers(t, node, "CLIENT INFO", "flags=U")
