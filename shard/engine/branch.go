@@ -14,7 +14,7 @@ import (
 type branches struct {
 	coordinators Coordinators
 	shard        int
-	live         map[SagaID]*branch
+	live         locks.BySaga[SagaID, branch]
 	writers      int          // of them, those that do not only read
 	running      *branch      // whose steps run just now
 	each         [][]byte     // scratch, for StepEach
@@ -64,11 +64,11 @@ func (e *Engine) Join(shard int, c Coordinators) {
 }
 
 // Sagas returns how many sagas have a part here.
-func (e *Engine) Sagas() int { return len(e.branches.live) }
+func (e *Engine) Sagas() int { return e.branches.live.Len() }
 
 // Do carries out a task of a saga.
 func (e *Engine) Do(t *Task) {
-	b := e.branches.live[t.Saga]
+	b := e.branches.live.Get(t.Saga)
 	if reads := t.Kind == TaskRun && t.Shares; !reads && (b == nil || !b.reads) {
 		e.mark() // before anybody hears of it
 	}
@@ -120,7 +120,7 @@ func (e *Engine) enter(saga SagaID, attempt uint64, reads bool) *branch {
 		b = &branch{}
 	}
 	b.saga, b.attempt, b.reads = saga, attempt, reads
-	e.branches.live[saga] = b
+	e.branches.live.Put(saga, b)
 	if !reads {
 		e.branches.writers++
 	}
@@ -129,7 +129,7 @@ func (e *Engine) enter(saga SagaID, attempt uint64, reads bool) *branch {
 
 // leave removes a branch that ends.
 func (s *branches) leave(b *branch) {
-	delete(s.live, b.saga)
+	s.live.Delete(b.saga)
 	if !b.reads {
 		s.writers--
 	}
@@ -336,7 +336,7 @@ func (e *Engine) end(b *branch, how TaskKind) {
 // gone, or elsewhere.
 func (e *Engine) dropBranches() {
 	for _, id := range e.sagaIDs() {
-		b := e.branches.live[id]
+		b := e.branches.live.Get(id)
 		e.branches.leave(b)
 		e.locks.Release(uint64(id))
 		e.KS.Forget(&b.journal)
@@ -348,7 +348,7 @@ func (e *Engine) dropBranches() {
 
 // sagaIDs returns the sagas that have a part here, in order: that of a map must not be seen.
 func (e *Engine) sagaIDs() (ids []SagaID) {
-	for id := range e.branches.live {
+	for id := range e.branches.live.All() {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)

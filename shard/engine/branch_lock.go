@@ -34,7 +34,7 @@ func (e *Engine) woundHolders(key locks.Key, waits uint64) {
 }
 
 func (e *Engine) wound(saga SagaID) {
-	if b := e.branches.live[saga]; b != nil {
+	if b := e.branches.live.Get(saga); b != nil {
 		e.tell(&Answer{Kind: AnswerWound, Saga: saga, Attempt: b.attempt})
 	}
 }
@@ -89,7 +89,7 @@ func (e *Engine) pump() {
 			}
 			continue
 		}
-		if b := e.branches.live[SagaID(w.Owner)]; e.locks.Waits(w.Owner) == nil && b.waits != nil {
+		if b := e.branches.live.Get(SagaID(w.Owner)); e.locks.Waits(w.Owner) == nil && b.waits != nil {
 			e.runTask(b, b.waits)
 		}
 	}
@@ -122,7 +122,7 @@ func (e *Engine) remind(now int64) {
 	}
 	e.pump() // in case that a defect ended the last one early
 	for _, id := range e.sagaIDs() {
-		switch b := e.branches.live[id]; {
+		switch b := e.branches.live.Get(id); {
 		case !silent(now, b.told, remindAfter):
 		case b.offer != nil:
 			b.told = now

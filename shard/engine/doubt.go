@@ -19,7 +19,7 @@ func beginDoubt(e *Engine, b *branch) {
 	e.branches.doubts++
 	e.Expel() // those who wait for others come again
 	for _, id := range e.sagaIDs() {
-		if other := e.branches.live[id]; other.waits != nil && slices.ContainsFunc(e.locks.Waits(uint64(id)), e.branches.doubtful(&e.locks)) {
+		if other := e.branches.live.Get(id); other.waits != nil && slices.ContainsFunc(e.locks.Waits(uint64(id)), e.branches.doubtful(&e.locks)) {
 			t := other.waits
 			other.waits = nil
 			t.finish(Doubtful)
@@ -35,7 +35,7 @@ func (s *branches) doubtful(table *locks.Table) func(locks.Key) bool {
 		}
 		s.holders = table.Holders(s.holders[:0], key, 0)
 		return slices.ContainsFunc(s.holders, func(saga uint64) bool {
-			b := s.live[SagaID(saga)]
+			b := s.live.Get(SagaID(saga))
 			return b != nil && b.doubt
 		})
 	}

@@ -88,7 +88,6 @@ func New(o Options) *Engine {
 		cfg:        o.Config,
 		rand:       rng.New(o.Seed),
 		locks:      locks.Table{Seed: o.Seed},
-		branches:   branches{live: map[SagaID]*branch{}},
 		watches:    watches{watched: map[watchKey]*watchEntry{}, copies: copies{node: o.Tracking}},
 		waits:      waits{waiting: map[watchKey]*waitQueue{}},
 		assignment: assignment{epoch: 1, closed: o.Closed},

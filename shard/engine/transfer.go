@@ -41,7 +41,7 @@ func (e *Engine) held(k *keyspace.Key) bool {
 	}
 	e.branches.holders = e.locks.Holders(e.branches.holders[:0], key, sealOwner)
 	return slices.ContainsFunc(e.branches.holders, func(saga uint64) bool {
-		b := e.branches.live[SagaID(saga)]
+		b := e.branches.live.Get(SagaID(saga))
 		return b != nil && !b.journal.Empty()
 	})
 }

@@ -165,12 +165,12 @@ func ahead(e *Engine, k *keyspace.Key) (first *branch) {
 	if q == nil {
 		return nil
 	}
-	next := slices.IndexFunc(q.waiters, func(w waiting) bool { return e.branches.live[w.Saga] == nil })
+	next := slices.IndexFunc(q.waiters, func(w waiting) bool { return e.branches.live.Get(w.Saga) == nil })
 	if next < 0 || q.waiters[next].Saga == 0 {
 		return nil
 	}
 	saga := q.waiters[next].Saga
-	for _, b := range e.branches.live {
+	for _, b := range e.branches.live.All() {
 		if len(b.serve) == 0 || first != nil && first.saga < b.saga {
 			continue
 		}
@@ -254,7 +254,7 @@ func answers(e *Engine, k *keyspace.Key, w waiting) bool {
 // offer locks the key for the saga of a waiter on another node. If that saga, which may
 // wait in several queues, has a key of this shard already, it gets no second one.
 func (e *Engine) offer(k *keyspace.Key, w waiting) serving {
-	if e.branches.live[w.Saga] != nil {
+	if e.branches.live.Get(w.Saga) != nil {
 		return unsuited
 	}
 	b := e.grant(w.Saga, k)

@@ -61,7 +61,7 @@ func (w *Walk) Settled() bool {
 
 // changing appends to list the sagas that have changed something on the shard and have not ended.
 func (b *branches) changing(list []attempt) []attempt {
-	for id, one := range b.live { // the order has no effect
+	for id, one := range b.live.All() { // the order has no effect
 		if !one.journal.Empty() {
 			list = append(list, attempt{id, one.attempt})
 		}

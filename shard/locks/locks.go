@@ -24,12 +24,12 @@ type Table struct {
 	// Seed is the seed for hashes of keys.
 	Seed uint64
 
-	keys    index              // keys that are locked or waited for, without All
-	whole   entry              // the lock on all keys
-	owners  map[uint64]*claims // by saga
-	held    int                // locks held, without whole; a shared one counts for each holder
-	crowded int                // keys that several sagas share
-	waiting int                // waiters in all queues
+	keys    index // keys that are locked or waited for, without All
+	whole   entry // the lock on all keys
+	owners  BySaga[uint64, claims]
+	held    int // locks held, without whole; a shared one counts for each holder
+	crowded int // keys that several sagas share
+	waiting int // waiters in all queues
 
 	youngest uint64 // the youngest saga seen
 	arrivals uint64
@@ -134,7 +134,7 @@ func (t *Table) Alone(key Key, owner uint64) bool {
 		return true
 	}
 	t.leave(e, owner)
-	c := t.owners[owner]
+	c := t.owners.Get(owner)
 	c.keys = slices.DeleteFunc(c.keys, func(o *entry) bool { return o == e })
 	t.markDirty(e)
 	return t.Acquire(key, owner)
@@ -200,7 +200,7 @@ func (t *Table) Give(key Key, owner uint64) {
 
 // Keys calls f with each key that owner has locked, without All.
 func (t *Table) Keys(owner uint64, f func(Key)) {
-	if c := t.owners[owner]; c != nil {
+	if c := t.owners.Get(owner); c != nil {
 		for _, e := range c.keys {
 			if e != &t.whole {
 				f(Key{Name: string(e.name), DB: e.db})
@@ -211,11 +211,11 @@ func (t *Table) Keys(owner uint64, f func(Key)) {
 
 // Release releases all locks of owner, and removes it from all queues.
 func (t *Table) Release(owner uint64) {
-	c := t.owners[owner]
+	c := t.owners.Get(owner)
 	if c == nil {
 		return
 	}
-	delete(t.owners, owner)
+	t.owners.Delete(owner)
 	for _, key := range c.waits {
 		t.cancel(key, owner)
 	}
@@ -307,7 +307,7 @@ func (t *Table) Holders(dst []uint64, key Key, owner uint64) []uint64 {
 		}
 		return dst
 	}
-	for o, c := range t.owners {
+	for o, c := range t.owners.All() {
 		if o != owner && o != t.whole.owner && len(c.keys) > 0 {
 			dst = append(dst, o)
 		}
@@ -343,7 +343,7 @@ func (t *Table) Waits(owner uint64) []Key {
 	if t.waiting == 0 {
 		return nil
 	}
-	if c := t.owners[owner]; c != nil && len(c.waits) > 0 {
+	if c := t.owners.Get(owner); c != nil && len(c.waits) > 0 {
 		return c.waits
 	}
 	return nil

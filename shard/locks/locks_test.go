@@ -45,7 +45,7 @@ func expect(t *testing.T, what, got, want string) {
 func expectNothing(t *testing.T, l *Table) {
 	t.Helper()
 	expect(t, "at the end", granted(l), "")
-	if l.Len() != 0 || l.keys.len != 0 || len(l.owners) != 0 {
+	if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 {
 		t.Errorf("left over: %+v", l)
 	}
 }
@@ -243,7 +243,7 @@ func TestRandom(t *testing.T) {
 			l.Release(owner)
 			granted(&l)
 		}
-		if l.Len() != 0 || l.keys.len != 0 || len(l.owners) != 0 || ran != waited {
+		if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 || ran != waited {
 			t.Fatalf("seed %d: left over: %+v; %d of %d commands ran", seed, l, ran, waited)
 		}
 	}

@@ -23,24 +23,21 @@ func (t *Table) admits(e *entry, w *Waiter) bool {
 // for all keys.
 func (t *Table) wholeFree(owner uint64) bool {
 	own := 0
-	if c := t.owners[owner]; c != nil {
+	if c := t.owners.Get(owner); c != nil {
 		own = len(c.keys)
 	}
 	return t.whole.owner == 0 && t.held == own
 }
 
 func (t *Table) claims(owner uint64) *claims {
-	c := t.owners[owner]
+	c := t.owners.Get(owner)
 	if c == nil {
-		if t.owners == nil {
-			t.owners = map[uint64]*claims{}
-		}
 		if n := len(t.spareClaims); n > 0 {
 			c, t.spareClaims = t.spareClaims[n-1], t.spareClaims[:n-1]
 		} else {
 			c = &claims{}
 		}
-		t.owners[owner] = c
+		t.owners.Put(owner, c)
 	}
 	return c
 }
