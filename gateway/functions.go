@@ -78,9 +78,9 @@ func decodeFunctions(all []*troupev1.CatalogFunction) []script.Function {
 }
 
 // readFunctions checks the libraries of the file that was read, before any of its keys are kept.
-func (k *keeper) readFunctions() (err error) {
+func (k *keeper) readFunctions(forCatalog bool) (err error) {
 	k.functions, err = k.g.Node.Env.Scripts.ReadLibraries(k.read.Libraries)
-	if err == nil && !catalog.LibrariesFit(encodeLibraries(&script.Functions{}, k.functions)) {
+	if err == nil && forCatalog && !catalog.LibrariesFit(encodeLibraries(&script.Functions{}, k.functions)) {
 		err = fmt.Errorf("its libraries of functions have more than %d KiB", catalog.MaxLibraryBytes>>10)
 	}
 	if err != nil {

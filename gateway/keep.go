@@ -90,7 +90,7 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 		cfg.Progress(fmt.Sprintf("reading %s, %d %%", cfg.Dump.Name, 100*read/max(of, 1)))
 	})
 	if err == nil {
-		err = k.readFunctions()
+		err = k.readFunctions(cfg.Cluster != nil)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

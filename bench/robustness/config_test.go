@@ -117,7 +117,7 @@ func TestEveryDirective(t *testing.T) {
 		if n, err := strconv.Atoi(value); err == nil {
 			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
 		}
-		if other != "" && !strings.HasPrefix(name, "tls-") && !slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients", "watchdog-period"}, name) {
+		if other != "" && !strings.HasPrefix(name, "tls-") && !slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients"}, name) {
 			do(t, c, "CONFIG", "SET", name, other) // it refuses some
 		}
 	}

@@ -153,6 +153,10 @@ func (r *run) held(*Tx) []*shard.Handle { return nil }
 
 // local implements executor.
 func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
+	if t.scripted && cmd.Flags&command.Sessionless != 0 {
+		r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
+		return
+	}
 	r.ask = func() { r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t) }
 	r.want()
 }

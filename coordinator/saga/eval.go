@@ -77,6 +77,9 @@ func (t *Tx) Functions() *script.Functions {
 // UseFunctions sets the libraries for the rest of this transaction.
 func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
 
+// InScript tells whether a script has called the command that runs now.
+func InScript(t *Tx) bool { return t.scripted }
+
 func runScript(t *Tx, what script.Request) {
 	n, ok := num.ParseInt(t.Args[2])
 	rest := t.Args[3:]

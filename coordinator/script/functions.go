@@ -102,6 +102,14 @@ func (s *Functions) Codes() (codes []string) {
 	return codes
 }
 
+// Bytes returns the length of all code.
+func (s *Functions) Bytes() (n int) {
+	for _, l := range s.Libraries {
+		n += len(l.Code)
+	}
+	return n
+}
+
 // With returns the union of two sets. With replace, libraries of more take the place of those with the same names.
 func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
 	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return replace && more.Library(l.Name) != nil })

@@ -2,6 +2,7 @@ package script
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -16,9 +17,15 @@ type host struct {
 	// loadGlobals are the globals while the code of a library runs, and loading is what it has registered; nil: none runs.
 	loadGlobals *lua.LTable
 	loading     *registry
-	callbacks   map[*Library][]*lua.LFunction // as Library.Functions
-	version     uint64                        // of the Engine's set at the last call
-	allocated   int                           // bytes that calls may have left in libraries' variables
+	instances   map[*Library]instance
+	version     uint64 // of the Engine's set at the last call
+	allocated   int    // bytes that calls may have left in libraries' variables
+}
+
+// instance is what a run of a library's code has made.
+type instance struct {
+	callbacks []*lua.LFunction // as Library.Functions
+	keeps     bool             // they may keep values from one call to the next
 }
 
 // maxAllocated is how much calls may allocate before an interpreter drops its libraries. That bounds what they can keep.
@@ -32,7 +39,7 @@ var (
 
 // newHost gives a new interpreter the globals of functions.
 func newHost(m *vm) *host {
-	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), callbacks: map[*Library][]*lua.LFunction{}}
+	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), instances: map[*Library]instance{}}
 	redis := m.reading(m.inside.RawGetString("redis").(*lua.LTable))
 	for _, name := range scriptsOnly {
 		if field, ok := strings.CutPrefix(name, "redis."); ok {
@@ -69,33 +76,59 @@ func (h *host) call(f *Function, c *compiled) error {
 	m := h.m
 	if set := m.engine.Functions(); set.Version != h.version {
 		h.version = set.Version
-		maps.DeleteFunc(h.callbacks, func(l *Library, _ []*lua.LFunction) bool { return set.Library(l.Name) != l })
+		maps.DeleteFunc(h.instances, func(l *Library, _ instance) bool { return set.Library(l.Name) != l })
 	}
-	callbacks := h.callbacks[f.library]
-	if callbacks == nil {
+	in, ok := h.instances[f.library]
+	if !ok {
 		r, err := h.load(c)
 		if err != nil {
 			return err
 		}
-		callbacks = r.callbacks
-		h.callbacks[f.library] = callbacks
+		in = instance{r.callbacks, mayKeep(r.callbacks)}
+		h.instances[f.library] = in
 		m.meter.reset(m.max)
 	}
-	m.L.Push(callbacks[f.index])
+	if m.L.Push(in.callbacks[f.index]); !in.keeps { // its arguments need no copies, as a script's
+		m.keys.fill(m.L, m.req.Keys)
+		m.argv.fill(m.L, m.req.Args)
+		m.L.Push(&m.keys.table)
+		m.L.Push(&m.argv.table)
+		return m.L.PCall(2, 1, nil)
+	}
 	h.push(m.req.Keys)
 	h.push(m.req.Args)
 	err := m.L.PCall(2, 1, nil)
 	if m.ended != nil { // it was cut off anywhere, and may run again
-		delete(h.callbacks, f.library)
+		delete(h.instances, f.library)
 	}
 	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {
 		h.allocated = 0
-		clear(h.callbacks)
+		clear(h.instances)
 	}
 	return err
 }
 
-// push pushes a table with copies of items: unlike a script, a function can keep them.
+// mayKeep tells whether functions can reach a table through their upvalues. There is no other place for a value to stay:
+// globals are read-only, and the compiler puts each upvalue that is assigned to into a table (binding.boxed).
+func mayKeep(callbacks []*lua.LFunction) bool {
+	seen := map[*lua.LFunction]bool{}
+	for queue := slices.Clone(callbacks); len(queue) > 0; queue = queue[1:] {
+		for _, u := range queue[0].Upvalues {
+			switch v := u.Value().(type) {
+			case lua.LString, lua.LNumber, lua.LBool, *lua.LNilType:
+			case *lua.LFunction:
+				if !seen[v] {
+					seen[v], queue = true, append(queue, v)
+				}
+			default:
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// push pushes a table with copies of items.
 func (h *host) push(items [][]byte) {
 	t, texts := h.m.L.CreateTable(len(items), 0), make([]lua.LString, len(items))
 	for i, item := range items {

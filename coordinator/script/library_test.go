@@ -55,3 +55,28 @@ func TestVariablesOfLibraries(t *testing.T) {
 		t.Error("it keeps more than maxAllocated")
 	}
 }
+
+// TestArgumentsThatAreKept: wherever a function keeps an argument, that does not share the memory of the client's input.
+func TestArgumentsThatAreKept(t *testing.T) {
+	for locals, body := range map[string]string{
+		"local a":                "a = a or ARGV[1] return a",
+		"local a, b = false, 1":  "b, a = 2, a or ARGV return a[1]",
+		"local g":                "if not g then function g() return ARGV[1] end end return g()",
+		"local function g() end": "if not g() then g = function() return ARGV[1] end end return g()",
+		"local g = (function(a) return function(x) a = a or x return a end end)()":                                             "return g(ARGV[1])",
+		"local function make() for i = 1, 1 do return function(x) i = i == 1 and x or i return i end end end local g = make()": "return g(ARGV[1])",
+		"local g = (function(...) return function(x) arg = arg or x return arg end end)()":                                     "return g(ARGV[1])",
+	} {
+		e := New(Options{})
+		l, err := e.ReadLibrary(libraryOf(locals, body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		req := Request{Args: [][]byte{[]byte("a")}}
+		first := fcall(e, l, req)
+		req.Args[0][0] = 'b'
+		if again := fcall(e, l, req); again != first || first != "$1\r\na\r\n" {
+			t.Errorf("%s: %q, and then %q", locals, first, again)
+		}
+	}
+}

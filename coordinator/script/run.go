@@ -147,10 +147,8 @@ func (m *vm) finish() {
 	if len(m.threads) > 0 || m.ended != nil && !isAbort(m.ended) {
 		m.spoiled = true
 	}
-	if m.host == nil {
-		m.keys.clear(len(m.req.Keys))
-		m.argv.clear(len(m.req.Args))
-	}
+	m.keys.clear(len(m.req.Keys))
+	m.argv.clear(len(m.req.Args))
 	m.req, m.names, m.ended = nil, nil, nil
 	m.threads, m.stales = nil, nil
 	clear(m.args)

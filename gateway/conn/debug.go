@@ -312,20 +312,16 @@ var debugObjectRow = command.Row{
 }
 
 func debugObject(t *saga.Tx) {
-	key := t.Args[1]
-	var n []int64
-	reply.Elements(t.Ask(t.Find(admin.DescribeName), nil, key), func(v reply.Value) { n = append(n, v.Int) })
-	if len(n) == 0 {
+	var v []reply.Value
+	reply.Elements(t.Ask(t.Find(admin.DescribeName), nil, t.Args[1]), func(e reply.Value) { v = append(v, e) })
+	switch {
+	case len(v) == 0:
 		t.Out.Error(reply.ErrNoSuchKey)
 		return
+	case len(v) < 6:
+		t.Out.Error(saga.ErrOlder)
+		return
 	}
-	object := []saga.Step{
-		{Cmd: t.Find("object|encoding"), Args: [][]byte{nil, nil, key}, Key: 2},
-		{Cmd: t.Find("object|refcount"), Args: [][]byte{nil, nil, key}, Key: 2},
-	}
-	t.Do(object)
-	encoding, _ := reply.Parse(object[0].Reply)
-	refcount, _ := reply.Parse(object[1].Reply)
 	t.Out.Simple(fmt.Sprintf("Value at:%#x refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		n[0], refcount.Int, encoding.Bulk, n[1], n[2], n[3]))
+		v[0].Int, v[4].Int, v[5].Bulk, v[1].Int, v[2].Int, v[3].Int))
 }

@@ -13,7 +13,7 @@ var echoRow = command.Row{
 	Summary:    "Sends a string back",
 	Complexity: "O(1)",
 	Arity:      2,
-	Flags:      command.Loading | command.Stale | command.Fast,
+	Flags:      command.Loading | command.Stale | command.Fast | command.Sessionless,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{

@@ -168,6 +168,9 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if err != nil || slices.Equal(was.Codes(), next.Codes()) {
 			return was.Version, err
 		}
+		if next.Bytes() > catalog.MaxLibraryBytes { // also without a catalog, so that the node can read its own file
+			return 0, errLibrariesFull
+		}
 		var swapped bool
 		if c, ok := srv.Cluster.(session.Functions); ok {
 			swapped, err = c.SwapFunctions(ctx, was, next)

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -14,7 +15,7 @@ var pingRow = command.Row{
 	Summary:    "Answers, so that one knows the server is there",
 	Complexity: "O(1)",
 	Arity:      -1,
-	Flags:      command.Fast | command.WhileSubscribed,
+	Flags:      command.Fast | command.WhileSubscribed | command.Sessionless,
 	ACL:        command.CatConnection,
 	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
@@ -29,7 +30,7 @@ func ping(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.WrongArity("ping"))
 		return
 	}
-	if s.Subs > 0 && !r.Out.Resp3() {
+	if (r.Tx == nil || !saga.InScript(r.Tx)) && s.Subs > 0 && !r.Out.Resp3() {
 		r.Out.Array(2)
 		r.Out.BulkString("pong")
 		if len(r.Args) == 2 {

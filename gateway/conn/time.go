@@ -14,7 +14,7 @@ var timeRow = command.Row{
 	Summary:    "The server's clock",
 	Complexity: "O(1)",
 	Arity:      1,
-	Flags:      command.Loading | command.Stale | command.Fast,
+	Flags:      command.Loading | command.Stale | command.Fast | command.Sessionless,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 }

@@ -36,6 +36,13 @@ var ignored = slices.Concat(
 		{name: "crash-memcheck-enabled", kind: toggle{}, start: "yes"},
 		{name: "ignore-warnings", kind: words{}},
 	}),
+	because("it is for Redis's own tests", []parameter{
+		{name: "key-load-delay", kind: anyInt, start: "0", hidden: true},
+		{name: "rdb-key-save-delay", kind: anyInt, start: "0", hidden: true},
+		{name: "watchdog-period", kind: anyInt, start: "0", hidden: true},
+		{name: "use-exit-on-panic", kind: toggle{}, start: "no", hidden: true},
+		{name: "loading-process-events-interval-bytes", kind: anyInt, start: "2097152", hidden: true},
+	}),
 	because("this version has no jemalloc, and does not defragment memory", []parameter{
 		{name: "activedefrag", kind: toggle{}, start: "no"},
 		{name: "jemalloc-bg-thread", kind: toggle{}, start: "yes"},

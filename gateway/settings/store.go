@@ -53,7 +53,7 @@ func New(start map[string]string, m Machine) (*Store, error) {
 		s.values[p] = v
 	}
 	s.file.values = s.values
-	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool { return s.params[name].internal })
+	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool { return s.params[name].internal || s.params[name].hidden })
 	m.Apply(s.snapshot())
 	return s, nil
 }

@@ -23,6 +23,8 @@ type parameter struct {
 	kept string
 	// internal: no client sees or sets it.
 	internal bool
+	// hidden: CONFIG GET shows it only when it is asked for by its name.
+	hidden bool
 }
 
 // scope is where a value holds that CONFIG SET gives a parameter.
@@ -66,7 +68,7 @@ var table = slices.Concat([]parameter{
 	// Who may connect, and how much each may take.
 	{name: "bind", scope: node, kind: words{}, start: "127.0.0.1", only: fixedPort},
 	{name: "port", scope: node, kind: integer{min: 0, max: 65535}, start: "6379", only: "Unable to listen on this port: " + fixedPort},
-	{name: "slots-port", scope: node, kind: integer{min: 0, max: 65535}, start: "0", immutable: true},
+	{name: "slots-port", scope: node, kind: integer{min: 0, max: 65535}, start: "0", only: fixedPort},
 	{name: "protected-mode", kind: toggle{}, start: "yes"},
 	{name: "requirepass", kind: words{}},
 	{name: superseded, kind: words{}, internal: true},
@@ -99,7 +101,7 @@ var table = slices.Concat([]parameter{
 	{name: "daemonize", scope: node, kind: toggle{}, start: "no", immutable: true},
 	{name: "pidfile", scope: node, kind: words{}, immutable: true},
 	{name: "logfile", scope: node, kind: words{}, immutable: true},
-	{name: "log-format", scope: node, kind: choice{"text", "json"}, start: "text", immutable: true},
+	{name: "log-format", scope: node, kind: choice{"text", "json"}, start: "text", only: "the log keeps its form while the node runs"},
 	{name: "syslog-enabled", scope: node, kind: toggle{}, start: "no", immutable: true},
 	{name: "syslog-ident", scope: node, kind: words{}, start: "redis", immutable: true},
 	{name: "syslog-facility", scope: node, kind: choice{"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}, start: "local0", immutable: true},

@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/generic"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -127,23 +128,25 @@ func (d *DB) add(keys, volatile, ttl int64) {
 }
 
 // ~describe <key> replies with the place of the key's record, its size, its clock
-// and how long it was idle, or nothing but a null if there is no key.
+// how long it was idle, its refcount and its encoding, or nothing but a null if there is no key. It shows an expired key too.
 var describeRow = command.Row{
 	Name: DescribeName, Number: 271, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSingle,
 }
 
 func describe(c *engine.Ctx) {
-	r := c.KS.Peek(&c.Key)
+	r := keyspace.Stored(c.KS, &c.Key)
 	if r == 0 {
 		c.Out.NullArray()
 		return
 	}
-	c.Out.Array(4)
+	c.Out.Array(6)
 	c.Out.Int(int64(r))
 	c.Out.Int(size(c.KS, r))
 	c.Out.Int(int64(c.KS.Arena.Clock(r)))
 	c.Out.Int(c.KS.IdleSeconds(r))
+	c.Out.Int(generic.Refcount(c, r))
+	c.Out.BulkString(generic.Encoding(c, r))
 }
 
 // size is the value's size in bytes: nothing is serialized here, so what it takes

@@ -96,6 +96,8 @@ const (
 	WhileSubscribed
 	// Debugging marks what enable-debug-command guards.
 	Debugging
+	// Sessionless marks commands of RouteLocal that a script may run on any goroutine, as they need nothing of its connection.
+	Sessionless
 	// BySHA marks what runs the script whose SHA1 is its first argument.
 	BySHA
 	// Varies marks commands on one key whose result depends on more than their arguments and

@@ -142,20 +142,22 @@ func look(c *engine.Ctx) (r data.Ref, ok bool) {
 }
 
 func objectEncoding(c *engine.Ctx) {
-	r, ok := look(c)
-	if !ok {
-		return
+	if r, ok := look(c); ok {
+		c.Out.BulkString(Encoding(c, r))
 	}
+}
+
+// Encoding returns what OBJECT ENCODING says of a key's record.
+func Encoding(c *engine.Ctx, r data.Ref) string {
 	switch {
 	case c.KS.Kind(r) != keyspace.String:
-		c.Out.BulkString(c.KS.Encoding(r))
+		return c.KS.Encoding(r)
 	case c.KS.IsInt(r):
-		c.Out.BulkString("int")
+		return "int"
 	case c.KS.IsEdited(r) || len(c.KS.Arena.Val(r)) > maxEmbedded:
-		c.Out.BulkString("raw")
-	default:
-		c.Out.BulkString("embstr")
+		return "raw"
 	}
+	return "embstr"
 }
 
 func objectIdletime(c *engine.Ctx) {
@@ -188,15 +190,17 @@ const (
 )
 
 func objectRefcount(c *engine.Ctx) {
-	r, ok := look(c)
-	if !ok {
-		return
+	if r, ok := look(c); ok {
+		c.Out.Int(Refcount(c, r))
 	}
+}
+
+// Refcount returns what OBJECT REFCOUNT says of a key's record.
+func Refcount(c *engine.Ctx, r data.Ref) int64 {
 	if shares := c.Cfg.MaxMemory == 0 || !c.Cfg.Policy.Clocked(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
 		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {
-			c.Out.Int(sharedRefcount)
-			return
+			return sharedRefcount
 		}
 	}
-	c.Out.Int(1)
+	return 1
 }
