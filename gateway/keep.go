@@ -80,8 +80,8 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // of Redis 7, and of those before it
 		log := k.g.Server.Config.Value(setting)
 		if _, err := os.Stat(filepath.Join(cfg.Dump.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
-			return false, refuse(fmt.Sprintf("%s has an %s, whose data are newer than those of %s, and which this version does not read",
-				cfg.Dump.Dir, log, cfg.Dump.Name))
+			return false, fmt.Errorf("%s has an %s of Redis, which may be newer than its %s. It stays as it is. Start in another folder, "+
+				"or with another --dir; then `troupe import %s` reads it", cfg.Dump.Dir, log, cfg.Dump.Name, filepath.Join(cfg.Dump.Dir, log))
 		}
 	}
 	began := time.Now()

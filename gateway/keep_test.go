@@ -148,7 +148,7 @@ func TestUnreadable(t *testing.T) {
 				g.Stop()
 				t.Fatal("it starts")
 			}
-			if !strings.Contains(err.Error(), `--save ""`) || !strings.Contains(err.Error(), dir) {
+			if !strings.Contains(err.Error(), "Start in another folder") || !strings.Contains(err.Error(), dir) {
 				t.Error(err)
 			}
 			cfg := keeping(dir, &told{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
 // constantLibrary has one function of the same name, which returns n.
@@ -90,5 +91,26 @@ func killElsewhere(t *testing.T, c *cluster) {
 	c.nodes[2].order("FUNCTION", "KILL")
 	if got := <-ended; !strings.Contains(got, "killed by user") {
 		t.Errorf("the function ends with %s", got)
+	}
+}
+
+// TestScriptFlagsOnAReplica: while its master is away, a node refuses the scripts that a redis-server refuses.
+func TestScriptFlagsOnAReplica(t *testing.T) {
+	t.Parallel()
+	ours, theirs := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)
+	both := func(args ...string) {
+		t.Helper()
+		if got, want := do(t, ours, args...), do(t, theirs, args...); got != want {
+			t.Errorf("%q: %s, want %s", args, got, want)
+		}
+	}
+	both("REPLICAOF", "127.0.0.1", "1")
+	for _, serves := range []string{"yes", "no"} {
+		both("CONFIG", "SET", "replica-serve-stale-data", serves)
+		for _, first := range []string{"", "#!lua", "#!lua flags=no-writes", "#!lua flags=no-writes,allow-stale"} {
+			for _, name := range []string{"ECHO", "GET"} {
+				both("EVAL", first+"\nreturn redis.call(ARGV[1], 'k')", "0", name)
+			}
+		}
 	}
 }

@@ -105,7 +105,7 @@ func runScript(t *Tx, what script.Request) {
 	flags := declared(t.env.Scripts, req)
 	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: t.Cmd.Flags&command.ReadOnly != 0 || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
 	if t.Call.Gate != nil && !caller.readOnly {
-		if why := t.Call.Gate(withDeclared(0, flags)); why != "" {
+		if why := t.Call.Gate(withDeclared(0, flags) | command.Stale); why != "" {
 			t.Out.Error(why)
 			return
 		}
@@ -145,11 +145,11 @@ func unwind(err error) {
 func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	var req script.Request
 	switch cmd.Row {
-	case &evalRow:
+	case &evalRow, &evalRoRow:
 		req.Body = args[1]
-	case &evalshaRow:
+	case &evalshaRow, &evalshaRoRow:
 		req.SHA = args[1]
-	case &fcallRow:
+	case &fcallRow, &fcallRoRow:
 		req.Function = e.Scripts.Functions().Find(args[1])
 	default:
 		return cmd.Flags
@@ -159,8 +159,11 @@ func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 
 // withDeclared returns the flags of a command that runs a script with these flags.
 func withDeclared(flags command.Flag, own script.Flags) command.Flag {
+	if own&script.AllowStale == 0 {
+		flags &^= command.Stale
+	}
 	switch {
-	case own&script.Compat != 0:
+	case own&script.Compat != 0, flags&command.ReadOnly != 0:
 		return flags
 	case own&script.NoWrites != 0:
 		return flags &^ command.MayReplicate

@@ -26,15 +26,12 @@ var failoverRow = command.Row{
 	},
 }
 
-// failover answers as Redis does without replicas. With some it says what to do instead: it must not end a node's part in
-// the cluster for who only wants to exchange roles.
-func failover(s *session.Session, r *session.LocalCall) {
-	switch {
-	case len(r.Args) == 2 && is(r, 1, "abort"):
+// failover says what to do instead. It does not drain the node: who asks for an exchange of roles does not want that to leave.
+func failover(_ *session.Session, r *session.LocalCall) {
+	if len(r.Args) == 2 && is(r, 1, "abort") {
 		r.Out.Error("ERR No failover in progress.")
-	case len(s.Server.Others()) == 0:
-		r.Out.Error("ERR FAILOVER requires connected replicas.")
-	default:
-		r.Out.Error(errNoFailover)
+		return
 	}
+	r.Out.Error(errNoFailover + ". To hand over to a redis-server that follows, say CLIENT PAUSE 60000 WRITE here, " +
+		"and REPLICAOF NO ONE there once it has caught up")
 }

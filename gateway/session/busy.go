@@ -42,6 +42,7 @@ func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
 // its kind.
 func ran(srv *Server, calls []saga.ScriptCall) {
 	tracks := srv.Limits.Load().Slow.Tracks
+	alike := uint64(0) // calls of one command in a row are counted at once
 	for i := range calls {
 		if calls[i].Error != nil {
 			srv.Stats.Errors.Add(1)
@@ -55,8 +56,11 @@ func ran(srv *Server, calls []saga.ScriptCall) {
 			c.rejected.Add(1)
 			continue
 		}
-		c.note(c.average(), 1, tracks)
-		c.calls.Add(1)
+		if alike++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
+			c.note(c.average(), alike, tracks)
+			c.calls.Add(alike)
+			alike = 0
+		}
 		if calls[i].Args != nil {
 			srv.Hub.Show(nil, calls[i].DB, calls[i].Args)
 		}

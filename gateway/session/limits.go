@@ -105,7 +105,7 @@ func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
 // scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
 // room is decided then for all that it does.
 func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
-	if why := following(s, info); why != "" {
+	if why := following(s, info, args); why != "" {
 		return why
 	}
 	l := s.input.settings
@@ -175,8 +175,11 @@ func HasRoom(srv *Server, node directory.Number) bool {
 
 // gate returns why a command with these flags must not run in the script that runs now.
 func gate(s *Session) func(command.Flag) reply.Error {
-	l, full, readOnly := s.input.settings, s.router.full, readOnly(s)
+	l, full, readOnly, stale := s.input.settings, s.router.full, readOnly(s), masterDown(s)
 	return func(flags command.Flag) reply.Error {
+		if stale && flags&command.Stale == 0 {
+			return errStaleScript
+		}
 		if readOnly && flags&command.Write != 0 {
 			return errReadOnly
 		}

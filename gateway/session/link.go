@@ -117,10 +117,11 @@ type Importer interface {
 }
 
 const (
-	errReadOnly   reply.Error = "READONLY You can't write against a read only replica."
-	errMasterDown reply.Error = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-	errImporting  reply.Error = "LOADING Redis is loading the dataset in memory"
-	errDemoted    reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+	errReadOnly    reply.Error = "READONLY You can't write against a read only replica."
+	errMasterDown  reply.Error = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+	errStaleScript reply.Error = "ERR Can not execute the command on a stale replica"
+	errImporting   reply.Error = "LOADING Redis is loading the dataset in memory"
+	errDemoted     reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 )
 
 // readOnly tells whether a session must not write, as the cluster follows a master.
@@ -129,13 +130,22 @@ func readOnly(s *Session) bool {
 	return l.Master != nil && l.ReadOnly && !s.Link.Is(RoleMaster)
 }
 
+// masterDown tells whether a session must not read, as the keys may be older than the master's.
+func masterDown(s *Session) bool {
+	l := s.input.settings
+	return l.Master != nil && l.Master.State != MasterUp && !l.ServeStale && !s.Link.Is(RoleMaster)
+}
+
 // following returns why a session must not run a command while the cluster follows a master.
-func following(s *Session, info *command.Info) reply.Error {
-	switch l := s.input.settings; {
-	case l.Master == nil || s.Link.Is(RoleMaster):
-	case l.ReadOnly && info.Flags&command.Write != 0:
+func following(s *Session, info *command.Info, args [][]byte) reply.Error {
+	l := s.input.settings
+	if l.Master == nil || s.Link.Is(RoleMaster) {
+		return ""
+	}
+	switch flags := s.Server.Env.FlagsOf(info, args); {
+	case l.ReadOnly && flags&command.Write != 0:
 		return errReadOnly
-	case l.Master.State != MasterUp && !l.ServeStale && info.Flags&command.Stale == 0:
+	case masterDown(s) && flags&command.Stale == 0:
 		return errMasterDown
 	case l.Master.State == MasterLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
 		return errImporting

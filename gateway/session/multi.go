@@ -175,7 +175,7 @@ func refusal(s *Session, q *queue) reply.Error {
 		if flags&command.DenyOOM != 0 && lacksRoom(s, c.Cmd, c.Args) {
 			return errOOM
 		}
-		if why := cmp.Or(following(s, c.Cmd), forbids(s.Server, l, flags)); why != "" {
+		if why := cmp.Or(following(s, c.Cmd, c.Args), forbids(s.Server, l, flags)); why != "" {
 			return why
 		}
 	}
