@@ -69,7 +69,7 @@ func TestDebiansConfig(t *testing.T) {
 		t.Skip("TROUPE_DEBIAN_CONF names no copy of Debian's redis.conf")
 	}
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
-	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port, "--bind", "127.0.0.1"}
+	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port}
 	log, pidfile := filepath.Join(dir, "node.log"), filepath.Join(dir, "pid")
 	if p := launch(t, asFileSays, args...); p.exitCode(t) != 0 {
 		t.Fatal(p.stdout.String(), p.stderr.String())
@@ -80,14 +80,14 @@ func TestDebiansConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	daemon, _ := os.FindProcess(pid) // it never fails here
-	defer daemon.Kill()
-	if p := launch(t, asFileSays, args...); p.exitCode(t) != 1 || textOfFile(pidfile) != fmt.Sprintln(pid) {
-		t.Errorf("a second start says %s", p.stdout.String())
+	defer func() { _ = daemon.Kill() }()
+	if p := launch(t, asFileSays, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 || textOfFile(pidfile) != fmt.Sprintln(pid) {
+		t.Errorf("a second start says %s", p.stderr.String())
 	}
 	// redis-server opens the file's own log before it reads its flags, so it gets a copy without the machine's paths.
 	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(textOfFile(path))
 	redis, c := target.StartRedis(t, putFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
-	inForceOrNamed(t, path, textOfFile(log), settingsOf(t, c), settingsOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize", "bind")
+	inForceOrNamed(t, path, textOfFile(log), settingsOf(t, c), settingsOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize")
 
 	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // as logrotate may do
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestEveryDirective(t *testing.T) {
 	ours, theirs := settingsOf(t, c), settingsOf(t, dial(t, target.StartRedis(t, path).Addr))
 	inForceOrNamed(t, path, p.stdout.String(), ours, theirs, "port")
 	for name := range theirs {
-		if _, ok := ours[name]; !ok && !strings.HasPrefix(name, "master") {
+		if _, ok := ours[name]; !ok {
 			t.Errorf("CONFIG GET does not have %s", name)
 		}
 	}
