@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -13,6 +14,9 @@ import (
 // Each handshake checks whether the files have changed, and reads them again if so. If one cannot be read, such
 // as a file that is half written, the old contents stay. Its methods may be called from any goroutine.
 type TLS struct {
+	// Name, if it is set before the first use, is what the certificates of others must be for, in place of their addresses.
+	Name string
+
 	files [3]string // certificate, key, authority
 
 	mu    sync.Mutex
@@ -112,7 +116,7 @@ func (t *TLS) ClientConfig(host string) *tls.Config {
 	cert, roots := t.current()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		ServerName: host,
+		ServerName: cmp.Or(t.Name, host),
 		RootCAs:    roots,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return cert, nil

@@ -17,6 +17,9 @@ var doors = map[string][]string{
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway"}, // see actorFiles
 	"github.com/tidwall/redcon":               {"shard/reply"},
 	"github.com/yuin/gopher-lua":              {"coordinator/script"},
+	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},
+	"github.com/goreleaser/nfpm/v2":           {"cmd/package"},
+	"github.com/google/go-containerregistry":  {"cmd/package"},
 	"github.com/spf13/cobra":                  {"cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
 	"github.com/zeebo/xxh3":                   {"shard/keyspace", "shard/locks", "shard/rdb", "coordinator/programs"},

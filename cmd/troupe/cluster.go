@@ -28,7 +28,7 @@ func clusterCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	node.addFlags(cmd.PersistentFlags())
-	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node))
+	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node))
 	return cmd
 }
 

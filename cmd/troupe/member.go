@@ -21,6 +21,7 @@ type memberFlags struct {
 	isolated, insecure bool
 	gossipKey, tlsDir  string
 	cert, key, ca      string
+	tlsName            string
 	shards             int
 }
 
@@ -53,8 +54,9 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.key, "tls-key", "", "PEM `file` with its private key")
 	f.StringVar(&m.ca, "tls-ca", "", "PEM `file` with the authority that has signed the certificates of all nodes; files that are replaced "+
 		"are read again")
+	f.StringVar(&m.tlsName, "tls-name", "", "`name` that the certificates of all nodes are for, in place of their addresses\nfor nodes whose addresses change, such as pods")
 	f.BoolVar(&m.insecure, "insecure", false, "let nodes speak in the clear over a network: only where nobody else can reach their ports")
-	under(f, "Encryption between nodes", "gossip-key", "tls-cert", "tls-key", "tls-ca", "insecure")
+	under(f, "Encryption between nodes", "gossip-key", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
 var errKeys = errors.New("nodes that speak over a network need --gossip-key, --tls-cert, --tls-key and --tls-ca, " +
@@ -94,6 +96,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 		if c.TLS, err = transport.LoadTLS(m.cert, m.key, m.ca); err != nil {
 			return fmt.Errorf("--tls-cert, --tls-key, --tls-ca: %w", err)
 		}
+		c.TLS.Name = m.tlsName
 		cfg.StreamTLS = &gateway.StreamTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()

@@ -116,6 +116,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
 	cfg.Say = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
+	cfg.Say, cfg.Progress = withStatus(cfg.Say), withStatus(cfg.Progress)
 	for anew := true; anew; {
 		g, err := gateway.Join(cmd.Context(), cfg)
 		if errors.Is(err, context.Canceled) { // it was told to end before it served
@@ -125,6 +126,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 			return err
 		}
 		started(&cfg, g)
+		notify("READY=1\nSTATUS=It serves clients.")
 		gc := collector.Start(g.Server.Stats.Commands.Load, cfg.Cluster != nil && cfg.Cluster.Witness)
 		awaitEnd(cmd.Context(), g)
 		gc.Stop()
@@ -181,6 +183,7 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 	signal.Notify(signals, endSignals()...)
 	defer signal.Stop(signals)
 	end := func(now, interrupt bool) {
+		notify("STOPPING=1")
 		switch {
 		case now:
 			g.Shutdown(true)

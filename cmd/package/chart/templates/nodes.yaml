@@ -1,0 +1,113 @@
+{{- $name := include "troupe.name" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ include "troupe.labels" . }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  # No node is ready before most are there. Updates still replace one pod after the other.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{ include "troupe.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "troupe.labels" . }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "troupe.pod" . | nindent 6 }}
+      # SIGTERM makes a node hand its keys over, so it needs no preStop hook.
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{ include "troupe.labels" . }}
+      {{- end }}
+      containers:
+        - name: troupe
+          {{- include "troupe.container" . | nindent 10 }}
+          args:
+            - --cluster={{ $name }}
+            - --name=$(POD_NAME)
+            - --bind={{ .Values.bind }}
+            - --advertise=$(POD_IP)
+            - --join={{ $name }}-nodes:{{ .Values.ports.gossip }}
+            # It stays the same from three replicas on, so that scaling restarts no pod.
+            - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
+            - --shards={{ .Values.shards }}
+            - --copies={{ .Values.copies }}
+            {{- range $port, $number := .Values.ports }}
+            - --{{ ternary "port" (printf "%s-port" $port) (eq $port "redis") }}={{ $number }}
+            {{- end }}
+            {{- if .Values.persistence.enabled }}
+            - --dir=/data/node
+            {{- else }}
+            - --dir=
+            - --save=
+            {{- end }}
+            - --requirepass-file=/secrets/auth/password
+            - --gossip-key-file=/secrets/tls/gossip-key
+            - --tls-ca=/secrets/tls/ca.crt
+            - --tls-cert=/secrets/tls/tls.crt
+            - --tls-key=/secrets/tls/tls.key
+            - --tls-name={{ .Values.tls.name }}
+            {{- range $flag, $value := .Values.config }}
+            - {{ printf "--%s=%v" $flag $value | quote }}
+            {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            # For kubectl exec POD -- troupe cluster status
+            - {name: TROUPE_PASS, valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}}
+          ports:
+            {{- range $port, $number := .Values.ports }}
+            - {name: {{ $port }}, containerPort: {{ $number }}}
+            {{- end }}
+          readinessProbe:
+            httpGet: {path: /ready, port: {{ .Values.ports.console }}}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /health, port: {{ .Values.ports.console }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            - {name: auth, mountPath: /secrets/auth, readOnly: true}
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: auth, secret: {secretName: {{ include "troupe.authSecret" . }}}}
+        - {name: tls, secret: {secretName: {{ include "troupe.tlsSecret" . }}}}
+  {{- if not .Values.persistence.enabled }}
+        - {name: data, emptyDir: {}}
+  {{- else }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.persistence.size }}}}
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . }}
+        {{- end }}
+  {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{ include "troupe.labels" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "troupe.labels" . }}

@@ -1,0 +1,263 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"sigs.k8s.io/yaml"
+)
+
+// object is as much of an object of Kubernetes as is needed to run its pods.
+type object struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Data     map[string][]byte
+	Spec     struct {
+		Replicas int
+		Template struct{ Spec podSpec }
+	}
+}
+
+type podSpec struct {
+	Containers []struct {
+		Image string
+		Args  []string
+		Env   []struct {
+			Name      string
+			ValueFrom struct {
+				FieldRef     struct{ FieldPath string }
+				SecretKeyRef struct{ Name, Key string }
+			}
+		}
+		ReadinessProbe struct {
+			HTTPGet struct {
+				Path string
+				Port int
+			}
+		}
+		VolumeMounts []struct{ Name, MountPath string }
+	}
+	Volumes []struct {
+		Name   string
+		Secret struct{ SecretName string }
+	}
+}
+
+// kubernetes runs the chart's pods as processes. Each new pod has another address on loopback, as real ones have.
+type kubernetes struct {
+	t                    *testing.T
+	values, port, claims string
+	secrets              map[string]map[string][]byte
+	set                  object
+	pods                 []*process
+	network, addresses   int
+
+	mu  sync.Mutex
+	ips []string // by pod
+}
+
+// upgrade does what helm upgrade --install and the controller of the StatefulSet do, except that it replaces no pod.
+func (k *kubernetes) upgrade(replicas int) {
+	text := output(k.t, "helm", "template", "troupe", "chart", fmt.Sprint("--is-upgrade=", len(k.pods) > 0), fmt.Sprint("--set=replicas=", replicas), "--set", k.values)
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		var o object
+		check(k.t, yaml.Unmarshal([]byte(document), &o))
+		switch {
+		case o.Kind == "Secret" && k.secrets[o.Metadata.Name] == nil: // the chart looks up those that there are
+			k.secrets[o.Metadata.Name] = o.Data
+		case o.Kind == "StatefulSet":
+			k.set = o
+		case o.Kind == "Job":
+			k.run(&o.Spec.Template.Spec, o.Metadata.Name, "").wait(k.t)
+		}
+	}
+	stay := min(len(k.pods), k.set.Spec.Replicas)
+	for _, p := range k.pods[stay:] {
+		check(k.t, p.Process.Signal(syscall.SIGTERM))
+	}
+	for _, p := range k.pods[stay:] {
+		p.wait(k.t)
+	}
+	k.mu.Lock()
+	k.pods, k.ips = k.pods[:stay], k.ips[:stay]
+	var added []int
+	for i := stay; i < k.set.Spec.Replicas; i++ {
+		k.pods, k.ips, added = append(k.pods, nil), append(k.ips, ""), append(added, i)
+	}
+	k.mu.Unlock()
+	k.create(added...)
+}
+
+// create starts pods at the same time, and waits until they are ready.
+func (k *kubernetes) create(pods ...int) {
+	k.mu.Lock()
+	for _, i := range pods {
+		k.addresses++
+		k.ips[i] = fmt.Sprintf("127.77.%d.%d", k.network, k.addresses)
+	}
+	k.mu.Unlock()
+	spec := &k.set.Spec.Template.Spec
+	for _, i := range pods {
+		k.pods[i] = k.run(spec, fmt.Sprint(k.set.Metadata.Name, "-", i), k.ips[i])
+	}
+	probe := spec.Containers[0].ReadinessProbe.HTTPGet
+	for _, i := range pods {
+		await(k.t, func() error {
+			select {
+			case <-k.pods[i].done:
+				k.t.Fatalf("pod %d has ended", i)
+			default:
+			}
+			r, err := http.Get(fmt.Sprintf("http://%s:%d%s", k.ips[i], probe.Port, probe.Path))
+			if err == nil && r.Body.Close() == nil && r.StatusCode != http.StatusOK {
+				err = fmt.Errorf("pod %d: %s", i, r.Status)
+			}
+			return err
+		})
+	}
+}
+
+// run starts a pod's command with its environment. Folders stand for its volumes, and addresses for the names of services.
+func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
+	c, cmd := &spec.Containers[0], exec.Command(built.program)
+	if c.Image != "troupe:"+built.version {
+		k.t.Errorf("the chart names the image %s, and the version is %s", c.Image, built.version)
+	}
+	cmd.Dir, cmd.Env = k.t.TempDir(), slices.Clone(imageEnv)
+	replace := []string{"--host=troupe", "--host=" + k.ips[len(k.ips)-1]}
+	for _, e := range c.Env {
+		secret := e.ValueFrom.SecretKeyRef
+		value := map[string]string{"metadata.name": name, "status.podIP": ip, "": string(k.secrets[secret.Name][secret.Key])}[e.ValueFrom.FieldRef.FieldPath]
+		cmd.Env, replace = append(cmd.Env, e.Name+"="+value), append(replace, "$("+e.Name+")", value)
+	}
+	for _, m := range c.VolumeMounts {
+		dir := filepath.Join(k.claims, m.Name+"-"+name)
+		for _, v := range spec.Volumes {
+			if v.Name == m.Name {
+				dir = k.t.TempDir()
+				for file, content := range k.secrets[v.Secret.SecretName] {
+					check(k.t, os.WriteFile(filepath.Join(dir, file), content, 0o644))
+				}
+			}
+		}
+		replace = append(replace, "="+m.MountPath, "="+dir)
+	}
+	for _, arg := range c.Args {
+		if port, ok := strings.CutPrefix(arg, "--join=troupe-nodes"); ok {
+			arg = "--join=" + strings.Join(k.ips, port+",") + port
+		}
+		cmd.Args = append(cmd.Args, strings.NewReplacer(replace...).Replace(arg))
+	}
+	return start(k.t, cmd)
+}
+
+// client is one of the service, which connects it to any pod.
+func (k *kubernetes) client() *redis.Client {
+	c := redis.NewClient(&redis.Options{Password: string(k.secrets["troupe-auth"]["password"]), ReadTimeout: patience,
+		Dialer: func(context.Context, string, string) (net.Conn, error) {
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			return net.Dial("tcp", net.JoinHostPort(k.ips[rand.IntN(len(k.ips))], k.port))
+		}})
+	k.t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// even waits until the cluster consists of the pods, and each has its share.
+func (k *kubernetes) even(client *redis.Client) {
+	k.t.Helper()
+	await(k.t, func() error {
+		var st struct{ Nodes []struct{ Shards int } }
+		text, err := client.Do(k.t.Context(), "TROUPE", "STATUS").Text()
+		err = errors.Join(err, json.Unmarshal([]byte(text), &st))
+		for _, n := range st.Nodes {
+			if len(st.Nodes) != len(k.pods) || n.Shards < 16/len(k.pods) {
+				return fmt.Errorf("%d pods, and the nodes are %+v", len(k.pods), st.Nodes)
+			}
+		}
+		return err
+	})
+}
+
+// TestChart: pods cluster by themselves, replace each other, become more and fewer, and no acknowledged write is lost.
+func TestChart(t *testing.T) {
+	need(t, "helm")
+	output(t, "helm", "lint", "--strict", "chart", "--set", "metrics.serviceMonitor.enabled=true,persistence.storageClass=fast")
+	for network, disks := range []bool{true, false} {
+		t.Run(fmt.Sprint("disks-", disks), func(t *testing.T) {
+			t.Parallel()
+			ports := freePorts(t, 6)
+			k := &kubernetes{t: t, port: ports[0], claims: t.TempDir(), network: network, secrets: map[string]map[string][]byte{},
+				values: fmt.Sprint("bind=$(POD_IP),config.maxmemory=1gb,persistence.enabled=", disks)}
+			for i, name := range []string{"redis", "slots", "console", "gossip", "actor", "stream"} {
+				k.values += fmt.Sprintf(",ports.%s=%s", name, ports[i])
+			}
+			k.upgrade(3)
+			client := k.client()
+			written := write(t, client)
+			k.even(client)
+			for i, p := range slices.Backward(k.pods) {
+				p.stop(t)
+				k.create(i)
+			}
+			for _, replicas := range []int{4, 2, 3} {
+				k.upgrade(replicas)
+				k.even(client)
+			}
+			keys := written()
+			if disks { // all pods are killed, and come back at other addresses
+				for _, p := range k.pods {
+					check(t, p.Process.Kill())
+					<-p.done
+				}
+				k.create(0, 1, 2)
+			}
+			await(t, func() error {
+				n, err := client.Exists(t.Context(), keys...).Result()
+				if err == nil && n != int64(len(keys)) {
+					t.Fatalf("%d of %d keys are there", n, len(keys))
+				}
+				return err
+			})
+			t.Logf("all %d keys are there", len(keys))
+		})
+	}
+}
+
+// write writes keys until stop is called, which returns those that were acknowledged.
+func write(t *testing.T, client *redis.Client) (stop func() []string) {
+	var keys []string
+	var over atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; !over.Load() && t.Context().Err() == nil; i++ {
+			if a, b := fmt.Sprint("a", i), fmt.Sprint("b", i); client.MSet(t.Context(), a, i, b, i).Err() == nil {
+				keys = append(keys, a, b)
+			}
+			time.Sleep(2 * time.Millisecond)
+		}
+	})
+	return func() []string {
+		over.Store(true)
+		writer.Wait()
+		return keys
+	}
+}

@@ -1,0 +1,132 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// built is the program that all tests pack.
+var built = release{arch: runtime.GOARCH, authorities: usualAuthorities}
+
+// patience is far more than anything takes on a busy machine.
+const patience = 2 * time.Minute
+
+func TestMain(m *testing.M) {
+	var err error
+	if built.out, err = os.MkdirTemp("", "troupe-package"); err == nil {
+		defer os.RemoveAll(built.out)
+		err = built.build()
+	}
+	if err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// need skips a test whose tools are missing, or fails it where they are required.
+func need(t *testing.T, tools ...string) {
+	t.Helper()
+	for _, tool := range tools {
+		if _, err := exec.LookPath(tool); err != nil && os.Getenv("TROUPE_REQUIRE_CLIENTS") == "1" {
+			t.Fatal(err)
+		} else if err != nil {
+			t.Skip(err)
+		}
+	}
+}
+
+// output runs a program that must succeed.
+func output(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	var complaints bytes.Buffer
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = &complaints
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %v: %v\n%s%s", program, args, err, out, &complaints)
+	}
+	return string(out)
+}
+
+// await waits until look returns no error.
+func await(t *testing.T, look func() error) {
+	t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		if err := look(); err == nil {
+			return
+		} else if time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// freePorts returns different ports that nobody uses.
+func freePorts(t *testing.T, n int) (ports []string) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		defer l.Close()
+		ports = append(ports, fmt.Sprint(l.Addr().(*net.TCPAddr).Port))
+	}
+	return ports
+}
+
+// process is one that ends with its test at the latest.
+type process struct {
+	*exec.Cmd
+	done chan struct{}
+}
+
+func start(t *testing.T, cmd *exec.Cmd) *process {
+	t.Helper()
+	var said bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &said, &said
+	check(t, cmd.Start())
+	p := &process{cmd, make(chan struct{})}
+	go func() {
+		_ = cmd.Wait() // wait looks at how it has ended
+		close(p.done)
+	}()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		if <-p.done; t.Failed() {
+			t.Logf("%v wrote:\n%s", cmd.Args, &said)
+		}
+	})
+	return p
+}
+
+// wait waits until the process has ended, which must go well.
+func (p *process) wait(t *testing.T) {
+	t.Helper()
+	select {
+	case <-p.done:
+	case <-time.After(patience):
+		t.Fatal("the process does not end")
+	}
+	if !p.ProcessState.Success() {
+		t.Fatal(p.ProcessState)
+	}
+}
+
+func (p *process) stop(t *testing.T) {
+	t.Helper()
+	check(t, p.Process.Signal(syscall.SIGTERM))
+	p.wait(t)
+}

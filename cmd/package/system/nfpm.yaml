@@ -1,0 +1,30 @@
+# The deb and the rpm. Paths are relative to cmd/package.
+name: troupe
+version: ${VERSION}
+arch: ${ARCH}
+section: database
+maintainer: The authors of Troupe
+homepage: https://github.com/troupedb/troupe
+license: Apache-2.0
+description: |
+  Distributed store that speaks the protocol of Redis
+  Any Redis client sees one Redis on any number of machines. Every command,
+  transaction and script is atomic, whatever keys it names.
+contents:
+  - {src: "${PROGRAM}", expand: true, dst: /usr/bin/troupe, file_info: {mode: 0755}}
+  - {src: system/troupe.service, dst: /usr/lib/systemd/system/troupe.service, file_info: {mode: 0644}}
+  - {src: ../../LICENSE, dst: /usr/share/doc/troupe/copyright, file_info: {mode: 0644}}
+  - {src: ../../README.md, dst: /usr/share/doc/troupe/README.md, file_info: {mode: 0644}}
+  # The node owns its configuration, as CONFIG REWRITE replaces the file.
+  - {type: dir, dst: /etc/troupe, file_info: {mode: 0750, owner: troupe, group: troupe}}
+  - {type: config|noreplace, src: system/troupe.conf, dst: /etc/troupe/troupe.conf, file_info: {mode: 0640, owner: troupe, group: troupe}}
+  - {type: dir, dst: /var/lib/troupe, file_info: {mode: 0750, owner: troupe, group: troupe}}
+scripts:
+  preinstall: system/preinstall
+  postinstall: system/postinstall
+  preremove: system/preremove
+deb:
+  predepends: [passwd]
+overrides:
+  rpm:
+    depends: [/usr/sbin/useradd]

@@ -1,0 +1,156 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/redis/go-redis/v9"
+)
+
+// inPlace checks a listing of a package's files.
+func inPlace(t *testing.T, listing string) {
+	for _, want := range []string{`-rwxr-xr-x .*root.*/usr/bin/troupe`, `-rw-r--r-- .*root.*/usr/lib/systemd/system/troupe.service`,
+		`-rw-r----- .*troupe.*/etc/troupe/troupe.conf`, `drwxr-x--- .*troupe.*/var/lib/troupe`} {
+		if !regexp.MustCompile(want).MatchString(listing) {
+			t.Errorf("%s is not in\n%s", want, listing)
+		}
+	}
+}
+
+func TestRPM(t *testing.T) {
+	need(t, "rpm")
+	file, err := built.system("rpm")
+	check(t, err)
+	inPlace(t, output(t, "rpm", "-qplv", file))
+	if got := output(t, "rpm", "-qpc", file); got != "/etc/troupe/troupe.conf\n" {
+		t.Errorf("an upgrade keeps %q", got)
+	}
+}
+
+// TestDeb unpacks the deb, and runs the unit's command with the unit's limits, in the place of systemd.
+func TestDeb(t *testing.T) {
+	need(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
+	file, err := built.system("deb")
+	check(t, err)
+	inPlace(t, output(t, "dpkg-deb", "--contents", file))
+	dir, ports := t.TempDir(), freePorts(t, 2)
+	output(t, "dpkg-deb", "--extract", file, dir)
+	unitFile, unit := dir+"/usr/lib/systemd/system/troupe.service", map[string]string{}
+	for line := range strings.Lines(output(t, "cat", unitFile)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		unit[name] = value
+	}
+	output(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unitFile)
+
+	here := strings.NewReplacer(" /", " "+dir+"/", "port 6379", fmt.Sprintf("port %s\nconsole-port %s\ncluster deb-%[1]s", ports[0], ports[1]))
+	conf := dir + "/etc/troupe/troupe.conf"
+	check(t, os.WriteFile(conf, []byte(here.Replace(output(t, "cat", conf))), 0o600))
+	manager, err := net.ListenPacket("unixgram", dir+"/notify")
+	check(t, err)
+	defer manager.Close()
+	var most syscall.Rlimit
+	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &most))
+	_, err = fmt.Sscan(unit["LimitNOFILE"], &most.Cur)
+	check(t, err)
+
+	for run := range int64(2) {
+		limits := []string{fmt.Sprint("--nofile=", min(most.Cur, most.Max)), "setpriv", "--no-new-privs", "strace", "-DfAy", "-o", dir + "/calls"}
+		cmd := exec.Command("prlimit", append(limits, strings.Fields(here.Replace(" "+unit["ExecStart"]))...)...)
+		cmd.Dir, cmd.Env = "/", []string{"NOTIFY_SOCKET=" + dir + "/notify", "PATH=" + os.Getenv("PATH")}
+		node := start(t, cmd)
+		hears(t, manager, "READY=1")
+		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + ports[0], MaxRetries: -1, ReadTimeout: patience})
+		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
+			t.Fatalf("start %d: %d, %v", run+1, n, err)
+		}
+		for _, command := range [][]any{{"SAVE"}, {"BGREWRITEAOF"}, {"CONFIG", "REWRITE"}, {"INFO", "everything"}} {
+			check(t, client.Do(t.Context(), command...).Err())
+		}
+		check(t, client.Close())
+		node.stop(t)
+		hears(t, manager, "STOPPING=1")
+	}
+	staysInside(t, output(t, "cat", dir+"/calls"), unit, dir)
+}
+
+// hears waits for a message to the service manager.
+func hears(t *testing.T, manager net.PacketConn, want string) {
+	t.Helper()
+	check(t, manager.SetDeadline(time.Now().Add(patience)))
+	for message := make([]byte, 4096); !strings.HasPrefix(string(message), want); {
+		_, _, err := manager.ReadFrom(message)
+		check(t, err)
+	}
+}
+
+// staysInside holds a trace of system calls against what the unit allows.
+func staysInside(t *testing.T, trace string, unit map[string]string, dir string) {
+	calls := []string{unit["SystemCallFilter"]}
+	for i := 0; i < len(calls); i++ {
+		if calls[i][0] == '@' {
+			listing := output(t, "systemd-analyze", "syscall-filter", calls[i])
+			calls = append(calls, strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(listing, ""))[1:]...)
+		}
+	}
+	for pattern, allowed := range map[string]func(string) bool{
+		`(?m)^\d+ +(\w+)\(`: func(call string) bool { return slices.Contains(calls, call) },
+		`socket\((AF_\w+)`:  func(family string) bool { return strings.Contains(unit["RestrictAddressFamilies"], family) },
+		`(PROT_[\w|]+)`:     func(rights string) bool { return !strings.Contains(rights, "PROT_EXEC") },
+		`openat.*O_(?:WRONLY|RDWR).*= \d+<(.*)>`: func(path string) bool {
+			return strings.HasPrefix(path, dir+"/var/lib/"+unit["StateDirectory"]) || strings.HasPrefix(path, dir+unit["ReadWritePaths"])
+		},
+	} {
+		found := regexp.MustCompile(pattern).FindAllStringSubmatch(trace, -1)
+		if i := slices.IndexFunc(found, func(m []string) bool { return !allowed(m[1]) }); i >= 0 {
+			t.Errorf("the unit forbids %s", found[i][0])
+		} else if len(found) == 0 {
+			t.Errorf("the trace has nothing like %s", pattern)
+		}
+	}
+}
+
+// TestImage runs the image's command as its user, with nothing but the image's files around it.
+func TestImage(t *testing.T) {
+	file, err := built.image()
+	check(t, err)
+	image, err := tarball.ImageFromPath(file, nil)
+	check(t, err)
+	about, err := image.ConfigFile()
+	check(t, err)
+	if os.Geteuid() != 0 {
+		t.Skip("only root may change the root folder")
+	}
+	dir, port, c := t.TempDir(), freePorts(t, 1)[0], about.Config
+	unpack := exec.Command("tar", "-xC", dir)
+	unpack.Stdin = mutate.Extract(image)
+	check(t, unpack.Run())
+	check(t, os.Chmod(dir, 0o755))
+	var user syscall.Credential
+	_, err = fmt.Sscanf(c.User, "%d:%d", &user.Uid, &user.Gid)
+	check(t, err)
+	for run := range int64(2) {
+		node := start(t, &exec.Cmd{
+			Path: c.Entrypoint[0], Args: append(c.Entrypoint, "--bind=127.0.0.1", "--port="+port, "--cluster=image-"+port), Env: c.Env, Dir: c.WorkingDir,
+			SysProcAttr: &syscall.SysProcAttr{Chroot: dir, Credential: &user},
+		})
+		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: patience})
+		await(t, func() error { return client.DBSize(t.Context()).Err() })
+		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
+			t.Fatalf("start %d: %d, %v", run+1, n, err)
+		}
+		check(t, client.Close())
+		node.stop(t)
+	}
+}

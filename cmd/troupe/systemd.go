@@ -1,0 +1,23 @@
+package main
+
+import (
+	"log/slog"
+	"strings"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// notify tells systemd of the node's state, if systemd has started it and listens (Type=notify).
+func notify(state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		slog.Warn("systemd cannot be told how the node is", "error", err)
+	}
+}
+
+// withStatus returns a function that calls say, and makes `systemctl status` show the same.
+func withStatus(say func(string)) func(string) {
+	return func(what string) {
+		say(what)
+		notify("STATUS=" + strings.ReplaceAll(what, "\n", " "))
+	}
+}
