@@ -117,15 +117,15 @@ func busyKeys(n *node) (keys []string) {
 // and ends with the word that the node may be switched off.
 func TestConsoleShowsWork(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, "--copies", "1")
+	c := startCluster(t, 2, "--copies", "1", "--shards", "64") // so many moves take some seconds
 	a, b := c.nodes[0], c.nodes[1]
-	plant(a, "user:", 100_000, 100)
+	plant(a, "user:", 20_000, 100)
 	p := browse(t, a.page()+"#cluster")
 	p.click("#lock", "Read only")
 	p.click(".btn", "Preview a rebalance")
 	p.shows("h2", "No shard has to move.")
 
-	keys, client := busyKeys(b), a.client(1)
+	keys, client := busyKeys(b)[:6], a.client(1)
 	if err := client.HotKeysStart(t.Context(), &redis.HotKeysStartArgs{Metrics: []redis.HotKeysMetric{redis.HotKeysMetricCPU}, Count: 3}).Err(); err != nil {
 		t.Fatal(err)
 	}

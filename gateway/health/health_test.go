@@ -103,9 +103,10 @@ func TestVitals(t *testing.T) {
 		"One key takes 70 MB":       func(n *node) { n.Vitals.Largest.Bytes = 70e6 },
 		"has met a defect":          func(n *node) { n.Vitals.Panics = 1 },
 		"One key takes 50 % of all": func(n *node) { n.Hot, n.Vitals.Hot = []figures.Key{{Name: "k", Busy: 0.2}}, 0.4 },
+		"Nothing needs you.":        func(n *node) { n.Hot, n.Vitals.Hot = []figures.Key{{Name: "waited for", Busy: 1}}, 4 },
 		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []figures.Shard{{Shard: 4, Rate: 50_000}} },
 	} {
-		n := node{Number: 2, Limit: 1000, Past: figures.Series{Step: 1, Moments: []figures.Moment{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000}}}}}
+		n := node{Number: 2, Limit: 1000, Past: figures.Series{Step: 1, Moments: []figures.Moment{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000, figures.CPU: 0.3}}}}}
 		change(&n)
 		if f := Judge(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Say, want) {
 			t.Errorf("got %+v, want %s", f, want)
@@ -143,6 +144,7 @@ func TestJournal(t *testing.T) {
 	}), 3000)
 	j.Look(at(5, func(d *directory.Directory) {
 		d.Takeovers = []directory.Takeover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
+		d.Members[1].Incarnation = 0
 		for i := range 3 {
 			d.Assignments[i].Taken, d.Assignments[i].Epoch = 7, 1
 		}

@@ -83,7 +83,7 @@ func change(before, now *directory.Member) string {
 	switch {
 	case before == nil:
 		return "joined"
-	case before.State == now.State && before.Incarnation != now.Incarnation:
+	case before.State == now.State && restarted(before, now):
 		return "restarted"
 	case before.State == now.State:
 		return ""
@@ -93,6 +93,11 @@ func change(before, now *directory.Member) string {
 		return "hands its shards over"
 	}
 	return "is back"
+}
+
+// restarted tells whether a member has another process. A takeover changes the incarnation of one that stays down.
+func restarted(before, now *directory.Member) bool {
+	return before.Incarnation != now.Incarnation && now.State != directory.Down
 }
 
 func tookOver(d, before *directory.Directory, t *directory.Takeover) string {

@@ -26,8 +26,13 @@ func Hot(nodes []figures.Node) []figures.Key {
 }
 
 func hotKey(c *Cluster) *Finding {
-	hot := Hot(c.Nodes)
-	if len(hot) == 0 || hot[0].Part < hotPart || hot[0].Busy < hotBusy {
+	hot, cpu := Hot(c.Nodes), 0.0 // a key's time includes the way to its node, so the busiest node must show it too
+	for i := range c.Nodes {
+		if last := c.Nodes[i].Past.Last(); last != nil {
+			cpu = max(cpu, float64(last.Values[figures.CPU]))
+		}
+	}
+	if len(hot) == 0 || hot[0].Part < hotPart || min(hot[0].Busy, hot[0].Part*cpu) < hotBusy {
 		return nil
 	}
 	k := &hot[0]

@@ -36,7 +36,7 @@ func Sentinel(before, d *directory.Directory) (all []Message) {
 				all = append(all, Message{"+switch-master", fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
 			}
 		}
-		if was.Incarnation != m.Incarnation {
+		if restarted(was, m) {
 			tell(m, "+reboot")
 		}
 		if was.State == directory.Down && m.State != directory.Down {

@@ -82,7 +82,7 @@ func heirs(st *session.ClusterStatus, n *session.NodeStatus) string {
 
 // silence returns for how many seconds a node has been silent, below 0 if nobody knows.
 func silence(c *Cluster, n *session.NodeStatus) int64 {
-	if at := max(n.Since, n.Heard); at > 0 {
+	if at := cmp.Or(n.Heard, n.Since); at > 0 {
 		return max(c.Now-at, 0) / 1000
 	}
 	return -1

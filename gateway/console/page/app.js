@@ -51,7 +51,7 @@ function Sentence() {
     <span class=${f.level == 'ok' ? 'ok' : ''}><${Glyph} level=${f.level}/></span>
     <div><h1>${f.say}</h1>${big && html`<div class="more">${f.why}<${Cure} f=${f}/></div>`}</div>
     ${big ? html`<${Field}/>` : html`<div class="vit"><span><${Spark} of="commands"/><b>${si(s.commands)}/s</b></span><span><b>${millis(s.p99)}</b>p99</span>
-      <span><${Spark} of="memory"/><b>${bytes(s.memory)}</b></span><span><b>${exact(s.clients)}</b>clients</span></div>`}</section>`
+      <span><${Spark} of="memory"/><b>${bytes(s.memory)}</b></span><span><b>${exact(s.clients)}</b>${s.clients == 1 ? 'client' : 'clients'}</span></div>`}</section>`
 }
 
 const KEYS = [['g n', 'Now'], ['g c', 'Cluster'], ['g s', 'Speed'], ['g k', 'Keys'], ['g i', 'Clients'], ['g w', 'Work'], ['g l', 'Log'], ['g e', 'Settings'],

@@ -4,7 +4,7 @@ import { html } from './html.js'
 import { view, detail } from './state.js'
 import { Do, Draft } from './cli.js'
 import { ToPreview } from './rebalance.js'
-import { Lead, Bar, squares, level, si, bytes, exact, age, plural } from './parts.js'
+import { Lead, Bar, squares, joining, level, si, bytes, exact, age, plural } from './parts.js'
 
 const CELL = 27
 const MANY = 8 // nodes, beyond which each is only a small field
@@ -38,7 +38,7 @@ function NodeColumn({ n, most, mean }) {
     <span class="q">Memory</span><span><b>${bytes(s.memory)}</b> of ${bytes(n.limit)}</span><${Bar} part=${s.memory / (n.limit || 1)}/>
     <span class="q">Load</span><span><b>${si(s.commands)}</b>/s</span><span class="r">${gone ? html`<${Do} command=${'TROUPE FORGET ' + n.name}>Forget<//>` :
       v.nodes.length > 1 && n.state == 'up' && html`<${Do} command=${'TROUPE DRAIN ' + n.name}>Drain<//>`}</span></div>
-    <h4>${plural(own.length, 'shard')} ${gone ? 'it had' : 'served'}</h4><${ShardField} list=${own} kind=${served} most=${most} mean=${mean}/>
+    <h4>${plural(own.length, 'shard')} ${gone && own.length ? 'not served' : 'served'}</h4><${ShardField} list=${own} kind=${served} most=${most} mean=${mean}/>
     ${v.copies > 1 && !gone && !n.witness && html`<h4>${copies.length ? `Copies of ${plural(copies.length, 'shard')}` : 'No copies'}${filling.length ? html`, <b class="wt">${filling.map(o => o.name).join(', ')} being copied</b>` : ''}</h4>
       <${ShardField} list=${copies} kind=${() => 'h'} most=${most} mean=${mean}/>`}</div>`
 }
@@ -70,5 +70,5 @@ export function Cluster() {
         <svg viewBox="0 0 152 38">${squares(by(n).slice(0, 16), 8, 19, s => [served(s, mean), Math.sqrt(s.bytes / (most || 1))])}</svg></a>`)}</div>` :
       html`<div class="two" style=${{ gridTemplateColumns: `repeat(${Math.max(Math.min(shown.length, 4), 3)},1fr)` }}>${shown.map(n => html`<${NodeColumn} key=${n.number} n=${n} most=${most} mean=${mean}/>`)}</div>
       <div class="two lower"><${Chosen}/><${Catalog}/><div class="nd lo"><h3>Shards</h3><p>${v.planned.length ? `${v.planned.length} would be better elsewhere` : 'They are spread evenly'}</p><p class="q">They move by themselves, while they serve</p><div class="do"><${ToPreview}/></div></div></div>`}
-    <p class="q pad">Add a node: <code>troupe --join ${me?.address.split(':')[0]} --advertise ITS-ADDRESS</code></p>`
+    <p class="q pad">Add a node: <code>${joining(v.cluster, me?.address || '')}</code></p>`
 }

@@ -85,8 +85,9 @@ function Names() {
     <tr><td class="q" colspan="4">${n.at ? `All keys were looked at ${age(Math.max(0, view.value.at - n.at) / 1000)} ago.` : `Looked at ${exact(n.seen)} of ${exact(n.of)} keys …`}</td></tr></tbody></table>`
 }
 
-const Largest = () => names.value?.largest && html`<table id="largest" class="gap"><thead><tr><th><b>Big keys</b></th><th class="r">Memory</th></tr></thead><tbody>${
-  names.value.largest.map(k => html`<tr><td><${KeyLink} name=${k.name}/></td><td class="r">${bytes(k.bytes)}</td></tr>`)}</tbody></table>`
+const BIG = 10e3 // bytes: a smaller key is no news
+const Largest = () => names.value?.largest?.[0]?.bytes >= BIG && html`<table id="largest" class="gap"><thead><tr><th><b>Big keys</b></th><th class="r">Memory</th></tr></thead><tbody>${
+  names.value.largest.filter(k => k.bytes >= BIG).map(k => html`<tr><td><${KeyLink} name=${k.name}/></td><td class="r">${bytes(k.bytes)}</td></tr>`)}</tbody></table>`
 
 const sweep = signal(null) // {deletes, keys, done, error}: a pass over all keys of a pattern
 let passes = 0 // only the last one goes on

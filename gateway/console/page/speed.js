@@ -49,7 +49,7 @@ function paint(canvas, p) {
   for (const m of [0.01, 0.1, 1, 10, 100, 1000]) { const at = y(2 * Math.log2(m / 0.008)) + tall; if (at > 8 && at < h - BOTTOM + 4) x.fillText(m < 1000 ? m + ' ms' : m / 1000 + ' s', 0, at + 4) }
   const long = p.took.length * p.step
   x.fillStyle = css('ink3')
-  for (let i = 0; i < 5; i++) x.fillText(time((p.from + long * i / 5) * 1000).slice(0, long < 1200 ? 8 : 5), LEFT + (w - LEFT) * i / 5, h - 8)
+  for (let i = 0; i < 5; i += w < 600 ? 3 : 1) x.fillText(time((p.from + long * i / 5) * 1000).slice(0, long < 1200 ? 8 : 5), LEFT + (w - LEFT) * i / 5, h - 8)
   x.textAlign = 'right'; x.fillText('now', w, h - 8)
   if (chosen.value) {
     const X = t => LEFT + Math.min(1, Math.max(0, (t - p.from) / long)) * (w - LEFT)
@@ -79,7 +79,7 @@ const shape = words => [words[0].toUpperCase(), ...words.slice(1, 4).map((w, i) 
 function shapes(list) {
   const all = new Map(), [from, to] = chosen.value || [0, Infinity]
   for (const [, at, micros, words, client, name] of list) {
-    if (at + micros / 1e6 < from - 2 || at > to) continue
+    if (name == 'console' || at + micros / 1e6 < from - 2 || at > to) continue
     const key = shape(words), s = all.get(key) || { key, first: words[1], times: 0, longest: 0, by: new Set() }
     s.times++; s.longest = Math.max(s.longest, micros / 1000); s.by.add(name || client.replace(/:\d+$/, ''))
     all.set(key, s)

@@ -32,14 +32,16 @@ function at() {
 const marks = names => u => { // events are thin lines, with their names above the first strip
   const { ctx } = u
   let free = Infinity
+  ctx.save() // uPlot remembers how it has left the canvas
   for (const e of view.value.events) {
     const x = Math.round(u.valToPos(e.at / 1000, 'x', true))
     if (!e.short || x < u.bbox.left || x > u.bbox.left + u.bbox.width) continue
     ctx.fillStyle = css('ink3')
     ctx.fillRect(x, 0, 1, u.bbox.top + u.bbox.height)
-    const wide = ctx.measureText(e.short).width, from = Math.min(x, u.bbox.left + u.bbox.width - wide)
+    const wide = ctx.measureText(e.short).width, from = Math.min(x, u.bbox.left + u.bbox.width - wide - 4)
     if (names && from + wide < free) { ctx.textAlign = 'left'; ctx.fillText(e.short, from + 4, 12 * devicePixelRatio); free = from - 8 }
   }
+  ctx.restore()
 }
 
 /* usual is the range that a strip usually stays in. It is that of this hour, so only the last minutes have it. */

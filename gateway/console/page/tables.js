@@ -80,7 +80,7 @@ const differs = s => s.value != s.default
 
 function Setting({ s }) {
   const secret = /pass|auth$|webhook/.test(s.name)
-  const notes = [differs(s) && 'default: ' + (s.default || 'none'), s.of_node && `of ${view.peek().self} only`, s.fixed && 'fixed while it runs', s.ignored && 'no effect: ' + s.ignored]
+  const notes = s.ignored ? ['no effect: ' + s.ignored] : [differs(s) && 'default: ' + (s.default || 'none'), s.of_node && `of ${view.peek().self} only`, s.fixed && 'fixed while it runs']
   return html`<tr><td class="m">${differs(s) ? html`<b>${s.name}</b>` : s.name}</td>
     <td><input class="m" key=${s.value} aria-label=${s.name} type=${secret ? 'password' : 'text'} autocomplete="off" placeholder="none" defaultValue=${s.value} readOnly=${s.fixed}
       onKeyDown=${e => { if (e.key == 'Enter') change(s.name, e.target.value) }}/></td><td class="q x wrap">${notes.filter(n => n).join('; ')}</td></tr>`
@@ -88,7 +88,7 @@ function Setting({ s }) {
 
 export function Settings() {
   every(10, askSettings)
-  const shown = settings.value.filter(s => s.name.includes(filter.value)).sort((a, b) => differs(b) - differs(a))
+  const shown = settings.value.filter(s => s.name.includes(filter.value)).sort((a, b) => differs(b) - differs(a) || !b.ignored - !a.ignored || a.fixed - b.fixed)
   return html`<${Lead} say=${`${settings.value.filter(differs).length} of ${settings.value.length} settings differ from their defaults.`} why="Change one and press Enter: all nodes take it">
       <input class="box" placeholder="Part of a name" aria-label="Filter" value=${filter.value} onInput=${e => { filter.value = e.target.value }}/><${Do} command="CONFIG REWRITE">Write to the file<//><//>
     <table class="settings"><tbody>${shown.map(s => html`<${Setting} key=${s.name} s=${s}/>`)}</tbody></table>`
