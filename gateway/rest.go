@@ -29,6 +29,9 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 	if d := m.Directory(); s.g.storage.dir == "" || d.Copies < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}
+	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Resting {
+		return errors.New("the node was drained, so it leaves for good")
+	}
 	ctx, cancel := context.WithTimeout(ctx, restPatience)
 	defer cancel()
 	if err := cluster.Rest(ctx, m.Cluster); errors.Is(err, cluster.ErrNobodyStays) {

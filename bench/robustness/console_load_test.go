@@ -61,9 +61,11 @@ func TestConsoleKnowsKeys(t *testing.T) {
 	plant(a, "session:", 1500, 10)
 	cart := []string{"HSET", "cart:7"}
 	for i := range 100_000 {
-		cart = append(cart, fmt.Sprint(i), "some value")
+		if cart = append(cart, fmt.Sprint(i), "some value"); i%1000 == 999 {
+			a.order(cart...)
+			cart = cart[:2]
+		}
 	}
-	a.order(cart...)
 	a.order("CONFIG", "SET", "slowlog-log-slower-than", "1000")
 	p := browse(t, a.page()+"#keys")
 	p.shows("#names", "3,000\t3.1")
@@ -73,7 +75,9 @@ func TestConsoleKnowsKeys(t *testing.T) {
 	began := time.Now()
 	stop := reading(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
 	t.Logf("a key with 20 %% of the load topped the list after %v", p.shows("#hot tbody tr:first-child", "user:0").Round(time.Millisecond))
-	a.order("HGETALL", "cart:7")
+	if err := a.client(1).HGetAll(t.Context(), "cart:7").Err(); err != nil {
+		t.Fatal(err)
+	}
 	stop()
 	ended := time.Now().Add(time.Second)
 	p.open("speed")

@@ -118,6 +118,8 @@ func (p *process) wait(t *testing.T) {
 	select {
 	case <-p.done:
 	case <-time.After(patience):
+		_ = p.Process.Signal(syscall.SIGQUIT) // it writes where it waits
+		<-p.done
 		t.Fatal("the process does not end")
 	}
 	if !p.ProcessState.Success() {

@@ -94,8 +94,13 @@ func noQuorum(c *Cluster) *Finding {
 	if missing == "" && st.Missing != nil {
 		missing = strings.Join(st.Missing.Nodes, ", ")
 	}
+	const say = "This node has lost touch with most of the cluster."
+	if missing == "" {
+		return &Finding{Name: "no_quorum", Level: Bad, Say: say,
+			Why: "It answers for no keys just now. No node is known to be gone: they elect a leader, or their machines have too much to do."}
+	}
 	return &Finding{
-		Name: "no_quorum", Level: Bad, Say: "This node has lost touch with most of the cluster.",
+		Name: "no_quorum", Level: Bad, Say: say,
 		Why:  "It answers for no keys until enough of the others are back: " + missing + ". If they are gone for good, the rest can go on without them.",
 		Cure: "TROUPE RECOVER", Does: "Go on without them",
 	}
