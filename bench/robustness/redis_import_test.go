@@ -20,7 +20,7 @@ import (
 )
 
 // troupeImport runs `troupe import` for a node, and expects an exit code and a text in what it says.
-func troupeImport(t *testing.T, addr string, code int, says string, args ...string) {
+func troupeImport(t *testing.T, addr string, code int, says string, args ...string) (text string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(addr)
 	p := launch(t, nil, slices.Concat([]string{"import"}, args, []string{"--host", host, "--port", port})...)
@@ -29,9 +29,10 @@ func troupeImport(t *testing.T, addr string, code int, says string, args ...stri
 	case <-time.After(syncLimit):
 	}
 	got := p.exitCode(t)
-	if text := p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), says) {
+	if text = p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), says) {
 		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, says, text)
 	}
+	return text
 }
 
 func importStatus(t *testing.T, addr string) (st importer.Status) {
