@@ -237,6 +237,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Node = node
+	node.Env.Pulse.Wall = func() int64 { return time.Now().UnixMilli() }
 	if err := setSlices(node.Env); err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 // TestPropagatesAsRedis: the replication stream has the commands that a redis-server's has.
 func TestPropagatesAsRedis(t *testing.T) {
 	t.Parallel()
-	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIRE b -1
+	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIREAT b 4000000000|EXPIRE b -1
 		GETSET a 3|INCRBYFLOAT a 0.5|GETDEL a|HINCRBYFLOAT h f 1.5|MSET a 1 b 2 c 3|DEL a b|DEL a|SADD s x|SADD s x|SPOP s
 		RPUSH l a b c d e|BRPOP l 0|LMOVE l l LEFT RIGHT|LMPOP 2 none l LEFT COUNT 9|ZADD z 1 a 2 b|BZPOPMIN z 0|ZMPOP 1 z MAX COUNT 3
 		XADD x 1-* f v|XADD x MAXLEN ~ 1 2-1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c NOACK STREAMS x >|PUBLISH news hello

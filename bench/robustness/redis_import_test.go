@@ -124,6 +124,7 @@ func TestImportNeverDiffersSilently(t *testing.T) {
 		"XGROUP CREATE x g 0|PFADD p b|SET more 1")
 	awaitSync(t, node, 1)
 	troupeImport(t, node, 1, "10 keys in 10 slots differ", "check")
+	troupeImport(t, node, 1, "import again", "switch")
 
 	run(source, "DEBUG CHANGE-REPL-ID|CLIENT KILL TYPE replica")
 	awaitSync(t, node, 2)
@@ -137,6 +138,33 @@ func TestImportNeverDiffersSilently(t *testing.T) {
 	awaitField(t, node, "master_link_status", "down")
 	troupeImport(t, node, 0, "takes writes", "stop")
 	expectReply(t, node, "master", "ROLE")
+}
+
+// TestImportingNodeDies: the others say that the link is down. An import that is ended meanwhile does not begin again when the
+// node comes back with the settings that it had.
+func TestImportingNodeDies(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	for _, n := range c.nodes {
+		n.dir = t.TempDir()
+	}
+	c.start(c.nodes...)
+	c.settle(c.nodes...)
+	source, other, dies := startRedis(t).Addr, c.nodes[0].addr(), c.nodes[2]
+	must(t, source, "SET", "k", "1")
+	replicate(t, dies.addr(), source)
+	awaitField(t, other, "master_link_status", "up")
+	awaitField(t, other, "troupe_copies_in_sync", "2")
+	dies.kill()
+	awaitField(t, other, "master_link_status", "down")
+	troupeImport(t, other, 1, "stands still", "status")
+	troupeImport(t, other, 0, "takes writes", "stop")
+	writer := dial(t, other)
+	patiently(t, "a write", func() bool { return strings.Contains(do(t, writer, "SET", "k", "2"), "OK") })
+	c.start(dies)
+	c.settle(c.nodes...)
+	expectReply(t, dies.addr(), "master", "ROLE")
+	expectReply(t, other, `"2"`, "GET", "k")
 }
 
 // TestImportRedisCluster imports three masters under load, between which a slot moves meanwhile.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -196,7 +195,7 @@ func timeLeft(began time.Time, done, of int64) string {
 }
 
 func importSentence(st *importer.Status) string {
-	from := cmp.Or(st.Source.Address, "files")
+	from := st.Source.Address
 	switch {
 	case st.Phase == importer.None:
 		return "No import is under way."
@@ -243,7 +242,7 @@ func (m *importing) check() error {
 	case err != nil:
 		return err
 	case c == nil:
-		return errors.New("another import has begun meanwhile")
+		return errors.New("all keys are being copied again: check after that")
 	case c.Problem != "":
 		return errors.New("nothing was compared: " + c.Problem)
 	case c.Differ > 0:

@@ -128,7 +128,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	r.record(call.Out)
 	if len(call.Queue) > 0 { // who waits for several keys is served from the one that was ready first
 		for i := range r.keys {
-			r.env.Shards[r.keys[i].shard].Engine.ServeReady()
+			engine.ServeLate(r.env.Shards[r.keys[i].shard].Engine, r.env.Pulse.Wall)
 		}
 	}
 	r.have.each(func(i int) { r.env.Shards[i].Engine.ServeReady() })

@@ -23,6 +23,8 @@ const (
 type Pulse struct {
 	// Clock is a monotonic time in milliseconds; nil: coordinators never ask.
 	Clock func() int64
+	// Wall is the time of day in Unix milliseconds; nil: no time passes during a call.
+	Wall func() int64
 	// steady is the end of shakenFor, by Clock.
 	steady atomic.Int64
 }

@@ -74,7 +74,7 @@ func role(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString("slave")
 		r.Out.BulkString(m.Host)
 		r.Out.Int(int64(m.Port))
-		r.Out.BulkString(string(m.State))
+		r.Out.BulkString(string(m.StateAt(s.Server)))
 		r.Out.Int(s.Server.Importer.Offset())
 		return
 	}
@@ -118,7 +118,7 @@ func roleFields(w *report) {
 		return
 	}
 	link, one := "down", map[bool]int{true: 1}
-	if m.State == session.MasterUp {
+	if m.StateAt(w.srv) == session.MasterUp {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,

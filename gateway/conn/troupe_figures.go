@@ -145,7 +145,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	limits, s := srv.Limits.Load(), &srv.Samples
 	_, unsent := s.Buffers()
 	return figures.Vitals{
-		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
+		Import: srv.Importer.Figures(),
+		Trend:  s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
 		CertEnds: s.CertEnds.Load(), Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
@@ -156,6 +157,9 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
 	if c := copying(srv); c.Unsent > 0 {
 		all = append(all, figures.Job{What: "Copy its shards", Why: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+	}
+	if m := srv.Importer.Figures(); m != nil && m.Copy != nil {
+		all = append(all, *m.Copy)
 	}
 	if !saves.Began.IsZero() {
 		all = append(all, figures.Job{What: "Save all keys", Why: "A save point is due, or somebody has asked for it", Unit: "keys", Done: saves.Done, Left: figures.OtherKeys})

@@ -84,7 +84,7 @@ func psync(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrNotInteger)
 	case len(r.Args) > 3 && engine.IsWord(r.Args[3], "FAILOVER"):
 		r.Out.Error(errFailover)
-	case master != nil && master.State != session.MasterUp:
+	case master != nil && master.StateAt(s.Server) != session.MasterUp:
 		r.Out.Error(errNoMaster)
 	case link.NoKeys && !link.RDBOnly:
 		r.Out.Error(errFiltered)

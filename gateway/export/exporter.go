@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/feed"
@@ -36,6 +37,7 @@ func New(srv *session.Server, log *slog.Logger, redisVersion string) *Exporter {
 		srv: srv, log: log, version: redisVersion,
 		sources: map[string]*source{}, streams: map[string]*stream{}, replicas: map[uint64]*replica{},
 	}
+	x.feed.Now = func() int64 { return time.Now().UnixNano() }
 	x.ctx, x.cancel = context.WithCancel(context.Background())
 	srv.Streams.Listen(topic, x.hear)
 	srv.Replicas, srv.Feed = x, &x.feed

@@ -22,6 +22,7 @@ type Node struct {
 // Vitals are what a node's health is judged by, beside its load.
 type Vitals struct {
 	Trend
+	Import     *Import `json:"import,omitempty"` // nil: the cluster follows no master
 	MaxClients int     `json:"max_clients"`
 	Unsent     int64   `json:"unsent"`    // the most bytes that a client has not read
 	Evicts     bool    `json:"evicts"`    // at maxmemory it removes keys, so that being full is its usual state
@@ -79,4 +80,15 @@ func (c *Command) Add(other *Command) {
 	all.addPairs(c.Took)
 	all.addPairs(other.Took)
 	c.Took = all.Pairs()
+}
+
+// Import is what a node knows of the import under way.
+type Import struct {
+	Source   string `json:"source"`
+	Follows  bool   `json:"follows"` // all keys have come, and the link is up
+	Problem  string `json:"problem"`
+	Here     bool   `json:"here"` // the node runs it, and knows the fields below
+	Checking bool   `json:"checking"`
+	Equal    bool   `json:"equal"` // by the last check
+	Copy     *Job   `json:"-"`     // nil: no keys are being copied
 }

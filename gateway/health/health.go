@@ -70,7 +70,7 @@ func Judge(c *Cluster) []Finding {
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
 	noQuorum, unserved, ofNodes(diskFull), gone, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
-	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), versions,
+	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), versions, importing,
 }
 
 // silenced tells whether the setting alert-silence names a finding, with a time that has not come.

@@ -24,6 +24,7 @@ type attempt struct {
 	cancel  context.CancelCauseFunc
 	links   []*link
 	emptied sync.Once
+	losses  int64 // when it began, see lastLoss
 
 	mu     sync.Mutex // is held while a state is published
 	loaded bool       // all links have been up
@@ -36,7 +37,7 @@ func runAttempt(j *job, o *origin) error {
 		return err
 	}
 	j.note(func(s *Status) { s.Source = v.Source })
-	a := &attempt{job: j, origin: o, survey: v}
+	a := &attempt{job: j, origin: o, survey: v, losses: lastLoss(j.Server)}
 	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
 	for _, addr := range v.Masters {
 		l := &link{attempt: a, addr: addr}
@@ -83,10 +84,13 @@ func (a *attempt) turn(l *link, down error) error {
 	return nil
 }
 
-// watch finds out how far a link is behind, until the attempt ends or the layout of the source changes.
+// watch finds out how far a link is behind, until the attempt ends, the layout of the source changes or keys are lost here.
 func (a *attempt) watch(l *link) error {
 	var s *server
 	for sleep(a.ctx, watchEvery) == nil {
+		if err := a.intact(); err != nil {
+			return err
+		}
 		if s == nil {
 			if s, _ = a.origin.dial(a.ctx, l.addr); s == nil {
 				continue // the link tells of that
@@ -105,6 +109,24 @@ func (a *attempt) watch(l *link) error {
 			s.close()
 			s = nil
 		}
+	}
+	return nil
+}
+
+// lastLoss returns a number that changes whenever a shard loses its data.
+func lastLoss(srv *session.Server) (sum int64) {
+	for _, a := range srv.Env.Where.Load().Assignments {
+		sum += a.LostAt
+	}
+	return sum
+}
+
+var errLost = errors.New("keys were lost here with a node, so all are copied again")
+
+// intact returns an error if a shard has lost what the attempt has brought.
+func (a *attempt) intact() error {
+	if lastLoss(a.job.Server) != a.losses {
+		return errLost
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ var slaveofRow = func() command.Row {
 	return r
 }()
 
-// ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as a URL may have a password.
+// ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as it waits for others.
 var ImportRow = command.Row{
 	Name:       "import",
 	Number:     599,
@@ -88,7 +88,7 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 		later(s, r, func() error { return im.replace("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
-	case m != nil && m.State == session.MasterUp && m.Host == u.Hostname() && m.Port == int(port):
+	case m != nil && m.StateAt(s.Server) == session.MasterUp && m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
 		later(s, r, func() error { return im.follow(u) }, (*reply.Writer).OK)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,12 +39,10 @@ type job struct {
 }
 
 func newJob(im *Importer, m *session.Master) *job {
-	j := &job{Importer: im, master: m, ended: make(chan struct{}), status: Status{Phase: Connecting}}
+	j := &job{Importer: im, master: m, ended: make(chan struct{}), status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
-	} else {
-		j.status.Source.Address = net.JoinHostPort(m.Host, strconv.Itoa(m.Port))
 	}
 	return j
 }
@@ -81,7 +77,7 @@ func (j *job) run() {
 		return
 	}
 	if j.ctx.Err() == nil {
-		j.Log.Error("the import has failed", "source", j.master.Host, "why", err)
+		j.Log.Error("the import has failed", "source", j.master.Address(), "why", err)
 	}
 	j.note(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
 }
@@ -92,21 +88,26 @@ func (j *job) followSource() error {
 	if err != nil {
 		return err
 	}
+	j.disconnected() // an earlier process may have had the link
 	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
-		if m := j.Importer.master(); m != nil && m.State == session.MasterUp {
-			_ = j.publish(j.ctx, session.MasterDown) // it is tried again after the next attempt
-		}
-		if errors.As(err, &fatal{}) {
-			return err
-		}
 		err = runAttempt(j, newOrigin(j.Server, u))
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}
 		j.interrupted(err)
+		if j.disconnected(); errors.As(err, &fatal{}) {
+			return err
+		}
 		if err := sleep(j.ctx, pause); err != nil {
 			return err
 		}
+	}
+}
+
+// disconnected tells all nodes that the link is not up any more. If that fails it is tried again after the next attempt.
+func (j *job) disconnected() {
+	if m := j.Importer.master(); m != nil && m.State == session.MasterUp {
+		_ = j.publish(j.ctx, session.MasterDown)
 	}
 }
 
@@ -149,7 +150,7 @@ func (j *job) empty(ctx context.Context, to *applier) error {
 		return err
 	}
 	j.note(func(s *Status) {
-		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Check: s.Check}
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes}
 	})
 	return cmp.Or(to.do("FLUSHALL"), to.do("FUNCTION", []byte("FLUSH")))
 }

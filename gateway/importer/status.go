@@ -1,5 +1,12 @@
 package importer
 
+import (
+	"fmt"
+
+	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
 // Phase is how far an import is.
 type Phase string
 
@@ -47,4 +54,32 @@ type Check struct {
 	Differ   int64    `json:"differ"`            // keys; libraries of functions count as one
 	Slots    int      `json:"slots"`             // that have such keys
 	Examples []string `json:"examples,omitempty"`
+}
+
+// Figures implements session.Importer.
+func (im *Importer) Figures() *figures.Import {
+	m, j := im.master(), im.job.Load()
+	if m == nil {
+		return nil
+	}
+	f := &figures.Import{Source: m.Address(), Follows: m.StateAt(im.Server) == session.MasterUp}
+	if j == nil || j.master.ID != m.ID {
+		if m.Orphaned(im.Server) {
+			f.Problem = "the node that ran the import is away"
+		}
+		return f
+	}
+	st := j.report()
+	if f.Here, f.Problem = true, st.Problem; st.Phase == Failed {
+		f.Problem = "the import has failed, and `troupe import status` says why" // which may name a key
+	}
+	if c := st.Check; c != nil {
+		if f.Checking, f.Equal = !c.Done, c.Done && c.Problem == "" && c.Differ == 0; c.Differ > 0 {
+			f.Problem = fmt.Sprintf("a check has found %d keys that differ", c.Differ)
+		}
+	}
+	if st.Phase == Copying && st.Source.Keys > 0 {
+		f.Copy = &figures.Job{What: "Import from " + f.Source, Why: "Somebody has asked for it", Unit: "keys", Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}
+	}
+	return f
 }

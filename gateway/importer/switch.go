@@ -46,6 +46,9 @@ func (j *job) switchOver() error {
 		return err
 	}
 	defer j.busy.Unlock()
+	if c := j.report().Check; c != nil && c.Differ > 0 {
+		return errors.New("the last check has found keys that differ: import again")
+	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
 	defer cancel() // closes the connections
 	masters := make(oldMasters, len(a.links))
@@ -142,7 +145,7 @@ func (m *oldMaster) catchUp() error {
 	default:
 		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpWait, ErrBehind)
 		defer cancel()
-		return cmp.Or(m.hasLayout(l.layout), until(ctx, func() bool { return l.offset.Load() >= at.offset }), context.Cause(l.ctx))
+		return cmp.Or(m.hasLayout(l.layout), until(ctx, func() bool { return l.offset.Load() >= at.offset }), l.intact(), context.Cause(l.ctx))
 	}
 }
 

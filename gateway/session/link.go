@@ -2,10 +2,13 @@ package session
 
 import (
 	"context"
+	"net"
+	"strconv"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -98,7 +101,29 @@ type Master struct {
 	URL   string           `json:"url"`  // with its password; empty: files that a client sends
 	Host  string           `json:"host"`
 	Port  int              `json:"port"`
-	State MasterState      `json:"-"`
+	State MasterState      `json:"-"` // as its node has said last
+}
+
+// Address returns the master's host and port, or "files".
+func (m *Master) Address() string {
+	if m.URL == "" {
+		return m.Host
+	}
+	return net.JoinHostPort(m.Host, strconv.Itoa(m.Port))
+}
+
+// Orphaned tells whether the node that has the link is down or gone. It could not say so in State.
+func (m *Master) Orphaned(srv *Server) bool {
+	node := srv.Env.Where.Load().Member(m.Node)
+	return node == nil || node.State == directory.Down
+}
+
+// StateAt returns the state of the link as a node knows it.
+func (m *Master) StateAt(srv *Server) MasterState {
+	if m.State == MasterUp && m.Orphaned(srv) {
+		return MasterDown
+	}
+	return m.State
 }
 
 // MasterState is the state of the link to a master, as ROLE names it.
@@ -114,6 +139,8 @@ const (
 type Importer interface {
 	// Offset returns up to where this node has carried out the master's stream, 0 if another node has the link.
 	Offset() int64
+	// Figures returns how the import is, nil if there is none.
+	Figures() *figures.Import
 }
 
 const (
@@ -133,7 +160,7 @@ func readOnly(s *Session) bool {
 // masterDown tells whether a session must not read, as the keys may be older than the master's.
 func masterDown(s *Session) bool {
 	l := s.input.settings
-	return l.Master != nil && l.Master.State != MasterUp && !l.ServeStale && !s.Link.Is(RoleMaster)
+	return l.Master != nil && !l.ServeStale && l.Master.StateAt(s.Server) != MasterUp && !s.Link.Is(RoleMaster)
 }
 
 // following returns why a session must not run a command while the cluster follows a master.

@@ -175,11 +175,12 @@ const (
 
 // secrets are the words behind which passwords stand, and how many.
 var secrets = map[string]map[string]int{
-	"acl|setuser": {"setuser": math.MaxInt},
-	"auth":        {"auth": 2},
-	"hello":       {"auth": 2},
-	"migrate":     {"auth": 1, "auth2": 2},
-	"config|set":  {"masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
+	"acl|setuser":   {"setuser": math.MaxInt},
+	"auth":          {"auth": 2},
+	"hello":         {"auth": 2},
+	"migrate":       {"auth": 1, "auth2": 2},
+	"config|set":    {"masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
+	"troupe|import": {"look": 1, "start": 1, "data": 1},
 }
 
 // logged returns a copy of a command's words as the log shows them: shortened, and without passwords.

@@ -158,6 +158,15 @@ func (e *Engine) ServeReady() {
 	e.ready = e.ready[:0:0]
 }
 
+// ServeLate is ServeReady after a transaction, which may have taken so long that a ready key has expired. now, if not nil, returns
+// the node's time in Unix milliseconds.
+func ServeLate(e *Engine, now func() int64) {
+	if len(e.ready) > 0 && now != nil {
+		e.advance(now())
+	}
+	e.ServeReady()
+}
+
 // ahead returns the saga of a waiter that was given another key of the shard, for which the next waiter of k waits, too. What
 // is left there is his, as that key was ready first. It returns nil if there is none.
 func ahead(e *Engine, k *keyspace.Key) (first *branch) {

@@ -9,7 +9,7 @@ import (
 
 // A feed is a sequence of entries. An entry is
 //
-//	its length with this head (4 bytes), its kind (1), a saga (8) and its attempt (8), commands
+//	its length with this head (4 bytes), its kind (1), a saga (8) and its attempt (8), its time (8), commands
 //
 // and a command is
 //
@@ -17,7 +17,7 @@ import (
 //
 // Numbers are little endian. A command's number tells its order among the commands of its node.
 const (
-	entryHead   = 21
+	entryHead   = 29
 	commandHead = 16
 	flagAt      = 4
 )
@@ -52,6 +52,8 @@ type entry struct {
 	kind     kind
 	saga     Saga
 	commands []command
+	time     int64
+	size     int    // bytes
 	round    uint64 // of the Merger, in which it came
 }
 
@@ -66,10 +68,10 @@ type command struct {
 
 var errMalformed = errors.New("a node has sent a malformed feed")
 
-func appendEntry(dst []byte, k kind, id Saga, commands []byte) []byte {
+func appendEntry(dst []byte, k kind, id Saga, now int64, commands []byte) []byte {
 	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(entryHead+len(commands))), byte(k))
 	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, id.ID), id.Attempt)
-	return append(dst, commands...)
+	return append(binary.LittleEndian.AppendUint64(dst, uint64(now)), commands...)
 }
 
 // append appends the command, with this name and these arguments as its words.
@@ -110,6 +112,7 @@ func parseEntry(b []byte, node int) (e entry, rest []byte, err error) {
 		return e, nil, errMalformed
 	}
 	e.kind, e.saga = kind(b[4]), Saga{binary.LittleEndian.Uint64(b[5:]), binary.LittleEndian.Uint64(b[13:])}
+	e.time, e.size = int64(binary.LittleEndian.Uint64(b[21:])), len(b)
 	for b = b[entryHead:]; len(b) > 0; {
 		var c []byte
 		if c, b, err = cut(b, commandHead); err != nil {

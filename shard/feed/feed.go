@@ -8,13 +8,16 @@ import (
 	"sync/atomic"
 )
 
-// maxUnread is how many bytes of entries may wait for a reader.
+// maxUnread is how many bytes of entries may wait for a reader, or in a Merger.
 const maxUnread = 256 << 20
 
 var errBehind = errors.New("keys change faster than the changes can be fetched")
 
 // Feed has the entries of a node, in the order in which they happened. Any goroutine may use it.
 type Feed struct {
+	// Now returns the node's time in Unix nanoseconds. It must be set before use.
+	Now func() int64
+
 	wanted  atomic.Bool
 	numbers atomic.Uint64 // of commands
 
@@ -40,7 +43,7 @@ func (f *Feed) add(k kind, id Saga, commands []byte) {
 		case len(r.unread)+len(commands) > maxUnread:
 			r.unread, r.err = nil, errBehind
 		default:
-			r.unread = appendEntry(r.unread, k, id, commands)
+			r.unread = appendEntry(r.unread, k, id, f.Now(), commands)
 		}
 	}
 }

@@ -1,23 +1,28 @@
 package feed
 
+import "errors"
+
 // Merger makes one replication stream of the feeds of all nodes. It keeps the order of each feed, and writes a saga as one
-// transaction: after all that came before any of its parts, and before all that comes after any of its commits. There is such a
-// place, as a saga commits only when all of its parts are done.
+// transaction in the place of its last part, which is before any of its commits. That makes a replica equal, whatever clocks say.
+// Beyond that it takes entries in the order of their times, so that writes on different nodes reach a replica in the order in which
+// clients made them, as far as the nodes' clocks agree.
 //
 // Feeds come in rounds. A round has all that each node had when it was asked, and begins after the one before has ended. So all
-// parts of a saga are there one round after its first commit.
+// that happened before an entry is there one round after it.
 type Merger struct {
-	queues [][]entry // by node
-	sagas  map[Saga]*pending
-	round  uint64
-	out    writer
+	queues  [][]entry // by node
+	sagas   map[Saga]*pending
+	round   uint64
+	waiting int // bytes of the entries in queues
+	out     writer
 }
 
 // pending is a saga that is not in the stream yet.
 type pending struct {
-	since    uint64    // the round of its first part
 	queued   int       // how many of its parts are in queues
 	commands []command // of the others
+	ended    uint64    // the round that first told its outcome, 0: none has
+	commits  bool
 }
 
 // NewMerger returns a Merger for a cluster with so many nodes and shards.
@@ -38,23 +43,20 @@ func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 			m.queue(node, e)
 		}
 	}
-	for moved := true; moved; {
-		moved = false
-		for node, q := range m.queues {
-			n := 0
-			for ; n < len(q) && m.take(&q[n]); n++ {
-				q[n], moved = entry{}, true
-			}
-			if m.queues[node] = q[n:]; n == len(q) {
-				m.queues[node] = q[:0]
-			}
-		}
+	for q := m.earliest(); q != nil && m.take(&(*q)[0]); q = m.earliest() {
+		m.waiting -= (*q)[0].size
+		(*q)[0], *q = entry{}, (*q)[1:]
+	}
+	if m.waiting > maxUnread {
+		return nil, errUndecided
 	}
 	stream, m.out.stream = m.out.stream, nil
 	return stream, m.out.err
 }
 
-// Settled returns how many of the rounds so far are in the stream, with all sagas that have a part in them.
+var errUndecided = errors.New("too many changes wait behind a transaction that does not end")
+
+// Settled returns how many of the rounds so far are in the stream, with all sagas that had done their last part by then.
 func (m *Merger) Settled() uint64 {
 	settled := m.round
 	for _, q := range m.queues {
@@ -62,43 +64,48 @@ func (m *Merger) Settled() uint64 {
 			settled = min(settled, q[0].round-1)
 		}
 	}
-	for _, p := range m.sagas { // the order has no effect
-		settled = min(settled, p.since-1)
-	}
 	return settled
 }
 
 func (m *Merger) queue(node int, e entry) {
 	e.round = m.round
-	m.queues[node] = append(m.queues[node], e)
-	if e.kind == part {
-		if m.sagas[e.saga] == nil {
-			m.sagas[e.saga] = &pending{since: m.round}
-		}
-		m.sagas[e.saga].queued++
+	m.queues[node], m.waiting = append(m.queues[node], e), m.waiting+e.size
+	switch p := m.sagas[e.saga]; {
+	case e.kind == part && p == nil:
+		m.sagas[e.saga] = &pending{queued: 1}
+	case e.kind == part:
+		p.queued++
+	case e.kind != changes && p != nil && p.ended == 0:
+		p.ended, p.commits = m.round, e.kind == committed
 	}
 }
 
-// take handles the first entry of a queue, or returns false if that must wait.
-func (m *Merger) take(e *entry) bool {
-	if e.kind == changes {
-		m.out.transaction(e.commands)
-		return true
-	}
-	switch p := m.sagas[e.saga]; {
-	case p == nil: // another shard has told how it ends
-	case e.kind == part:
-		p.queued--
-		p.commands = append(p.commands, e.commands...)
-	case e.kind == aborted:
-		if p.queued == 0 { // else another abort follows those parts
-			delete(m.sagas, e.saga)
+// earliest returns the queue whose first entry is next, nil if there is none. A commit waits for its saga's parts in other queues.
+func (m *Merger) earliest() (first *[]entry) {
+	for node, q := range m.queues {
+		if len(q) > 0 && (first == nil || q[0].time < (*first)[0].time) && (q[0].kind != committed || m.sagas[q[0].saga] == nil) {
+			first = &m.queues[node]
 		}
-	case e.round == m.round || p.queued > 0:
+	}
+	return first
+}
+
+// take handles an entry, or returns false if that must wait for a later round.
+func (m *Merger) take(e *entry) bool {
+	switch p := m.sagas[e.saga]; {
+	case e.round == m.round:
+		return false
+	case e.kind == changes:
+		m.out.transaction(e.commands)
+	case e.kind != part:
+	case p.queued > 1:
+		p.queued, p.commands = p.queued-1, append(p.commands, e.commands...)
+	case p.ended == 0 || p.ended == m.round:
 		return false
 	default:
-		m.out.transaction(p.commands)
-		delete(m.sagas, e.saga)
+		if delete(m.sagas, e.saga); p.commits { // if a part of an aborted saga comes later, so does another abort
+			m.out.transaction(append(p.commands, e.commands...))
+		}
 	}
 	return true
 }

@@ -27,11 +27,14 @@ func names(stream []byte) (all []string) {
 
 // world has nodes with one shard each, on which sagas run in any order while their feeds are fetched at any time.
 type world struct {
-	shards  []*Shard
-	readers []*Reader
-	ended   [][]string          // by node: the sagas that have committed there
-	after   map[string][]string // the sagas that one must follow
-	parts   map[string]int      // of those that commit
+	shards   []*Shard
+	readers  []*Reader
+	ended    [][]string          // by node: the sagas that have committed there
+	after    map[string][]string // the sagas that one must follow
+	parts    map[string]int      // of those that commit
+	now      int64
+	skew     int64    // between the clocks of two nodes
+	answered []string // sagas whose clients may have their replies
 }
 
 // saga returns the steps of a saga on these nodes.
@@ -42,7 +45,9 @@ func (w *world) saga(number int, nodes []int, commits bool) (steps []func()) {
 			w.after[name] = append(w.after[name], w.ended[n]...)
 			w.shards[n].Begin()
 			w.shards[n].Add(Plain, 0, name)
-			w.shards[n].Ran(id, false)
+			if w.shards[n].Ran(id, false); w.skew == 0 && n == nodes[len(nodes)-1] {
+				w.after[name], w.answered = append(w.after[name], w.answered...), append(w.answered, name)
+			}
 		})
 	}
 	for _, n := range nodes {
@@ -58,18 +63,20 @@ func (w *world) saga(number int, nodes []int, commits bool) (steps []func()) {
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{ended: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
 	for i := range nodes {
-		f, ks := &Feed{}, keyspace.New(0, slot.Count, 1)
+		f, ks := &Feed{Now: func() int64 { w.now++; return w.now + int64(i)*w.skew }}, keyspace.New(0, slot.Count, 1)
 		t.Cleanup(ks.Close)
 		w.readers, w.shards = append(w.readers, f.Read()), append(w.shards, f.Shard(i, ks))
 	}
 	return w
 }
 
-// TestMerge: each saga that commits is in the stream once, whole, and after all that it may have seen. Nothing is left over.
+// TestMerge: each saga that commits is in the stream once, whole, and after all that it may have seen; where clocks agree also
+// after all that were answered before it. Nothing is left over.
 func TestMerge(t *testing.T) {
 	const nodes = 3
 	for seed := range uint64(500) {
 		r, w, m := rand.New(rand.NewPCG(seed, 0)), newWorld(t, nodes), NewMerger(nodes, nodes)
+		w.skew = int64(seed%3) * 20
 		var running [][]func()
 		for i := range 20 {
 			running = append(running, w.saga(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
@@ -106,7 +113,7 @@ func TestMerge(t *testing.T) {
 			}
 			delete(w.parts, name)
 		}
-		if len(w.parts) > 0 || m.Settled() != m.round {
+		if len(w.parts)+len(m.sagas) > 0 || m.Settled() != m.round {
 			t.Fatalf("seed %d: %v are missing, %v pending", seed, w.parts, m.sagas)
 		}
 	}
@@ -118,7 +125,9 @@ func TestWhatCannotBeToldBreaksTheStream(t *testing.T) {
 	s.Add(Whole, 0, "FLUSHALL")
 	s.Done()
 	entries, _ := w.readers[0].Take()
-	if _, err := NewMerger(1, 2).Round([][]byte{entries}); err != errSomeShards {
+	m := NewMerger(1, 2)
+	_, _ = m.Round([][]byte{entries})
+	if _, err := m.Round(nil); err != errSomeShards {
 		t.Errorf("FLUSHALL on one shard of two: %v", err)
 	}
 	var k keyspace.Key

@@ -49,7 +49,7 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 
 // Gone adds the removal of a key that has expired or was evicted.
 func (s *Shard) Gone(k *keyspace.Key) {
-	s.Count--
+	s.Count, s.Expired = s.Count-1, s.Expired+1
 	s.Add(removal, k.DB, "DEL", k.Name)
 }
 

@@ -8,8 +8,9 @@ import (
 
 // Touched notes what a command changes. It is a keyspace.Observer.
 type Touched struct {
-	Count     int  // of changes
-	Databases bool // whole databases have changed
+	Count     int    // of changes
+	Expired   uint64 // keys, which are not in Count
+	Databases bool   // whole databases have changed
 	// Detailed makes it note Keys and Parts too. A key may be there more than once.
 	Detailed bool
 	Keys     []keyspace.Key

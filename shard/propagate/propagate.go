@@ -65,10 +65,11 @@ func ruleOf(info *command.Info) rule {
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.Check()
 	c.Detailed = r.detailed
-	from, errs := len(ctx.Out.Buf), ctx.Out.Errs
+	from, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
+	counts := r.always || ctx.Engine().Changes > changes+c.Expired // Redis also propagates a write of what was there
 	switch failed := ctx.Out.Errs > errs; {
-	case c.Count == 0 && (failed || !r.always):
+	case c.Count == 0 && (failed || !counts):
 	case failed: // half done
 		c.Keys = append(c.Keys, c.key)
 		changedKeys(c)

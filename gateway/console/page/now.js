@@ -1,7 +1,7 @@
 // Now: is it well, and what is asked of me?
 import { html } from './html.js'
 import { view, go, run } from './state.js'
-import { Do, say } from './cli.js'
+import { Do, Draft, say } from './cli.js'
 import { Strips } from './strips.js'
 import { Glyph, Bar, squares, joining, age, when } from './parts.js'
 
@@ -52,6 +52,7 @@ function First() {
     ['Add a node', 'It gets its share of the keys, and copies of the rest.', joining(view.value.cluster, me?.address || '')],
     ['Measure it', 'Beside a redis-server, if there is one.', `troupe bench --port ${port} --peer`]]
   return html`<div class="first">${steps.map(([what, why, command]) => html`<div><div><b>${what}</b><br/><span class="q">${why}</span></div><code>${command}</code></div>`)}
+    <div><div><b>Move in</b><br/><span class="q">From a Redis that keeps running.</span></div><span><${Draft} command="TROUPE IMPORT START redis://">Import from a Redis<//></span></div>
     <p class="q">Figures appear here with the first key.</p></div>`
 }
 
