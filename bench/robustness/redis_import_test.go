@@ -96,7 +96,7 @@ func TestImport(t *testing.T) {
 	patiently(t, "a link that lasts", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
 	awaitSync(t, other, 1)
 	troupeImport(t, other, 0, "are equal", "check")
-	troupeImport(t, other, 0, "pause of writes", "switch")
+	troupeImport(t, first, 0, "pause of writes", "switch")
 	expectReply(t, source, "NOREPLICAS", "SET", "late", "1")
 	if want, got := stop(), must(t, other, "GET", "counter"); string(got.Text) != fmt.Sprint(want) {
 		t.Errorf("the source has acknowledged %d increments, and the counter is %s", want, got.Text)

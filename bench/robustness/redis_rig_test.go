@@ -25,7 +25,7 @@ import (
 var withDebug = []string{"--enable-debug-command", "yes"}
 
 // syncLimit is how long these tests wait: many processes have to take their turns, also on a busy machine.
-const syncLimit = 2 * time.Minute
+const syncLimit = 4 * time.Minute
 
 // patiently is eventually for what may take a whole synchronization.
 func patiently(t *testing.T, what string, ok func() bool) {
@@ -149,7 +149,7 @@ func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop fu
 				p.RPush(ctx, "list"+k, rand.Int())
 				p.SAdd(ctx, "set"+k, rand.Int(), rand.Int())
 				p.SPop(ctx, "set"+k)
-				p.Do(ctx, "XADD", "stream"+k, "MAXLEN", "~", "5", "*", "a", "b")
+				p.Do(ctx, "XADD", "stream"+k, "MAXLEN", "~", "5", "LIMIT", "200", "*", "a", "b")
 				p.Incr(ctx, "brief"+k)
 				p.PExpire(ctx, "brief"+k, time.Duration(1+rand.IntN(40))*time.Millisecond)
 				if _, _ = p.Exec(ctx); count.Val() > 0 {

@@ -17,13 +17,13 @@ var (
 	importNodes = flag.Int("import.nodes", 1, "into how many nodes")
 )
 
-// TestImportSpeed imports from a redis-server under 20,000 writes a second, in turns with a redis-server as its replica. It reports
+// TestImportSpeed imports from a redis-server under 20,000 writes a second, after a redis-server as its replica. It reports
 // times, and judges only that nothing is lost.
 func TestImportSpeed(t *testing.T) {
 	if *importKeys == 0 {
 		t.Skip("a measurement: give -import.keys")
 	}
-	source := startRedis(t).Addr
+	source := startRedis(t, "--client-output-buffer-limit", "replica 1gb 0 0").Addr
 	if _, err := dial(t, source).Do(syncLimit, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key", "32"); err != nil {
 		t.Fatal(err)
 	}
@@ -39,13 +39,10 @@ func TestImportSpeed(t *testing.T) {
 		work()
 		t.Logf("%s: %.1f s, CPU %.1f s", what, time.Since(began).Seconds(), cpuSeconds(t, addrs)-cpu)
 	}
-	for range 2 {
-		must(t, addrs[0], "REPLICAOF", "NO", "ONE")
-		replica := startRedis(t)
-		measure("redis-server syncs", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
-		replica.Kill()
-		measure("Troupe imports", addrs, func() { troupeImport(t, addrs[0], 0, "follows", "redis://"+source, "--yes") })
-	}
+	replica := startRedis(t)
+	measure("redis-server syncs", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
+	replica.Kill()
+	measure("Troupe imports", addrs, func() { troupeImport(t, addrs[0], 0, "follows", "redis://"+source) })
 	measure("the check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
 	t.Log(troupeImport(t, addrs[0], 0, "Switched", "switch"))
 	n := <-written

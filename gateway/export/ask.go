@@ -83,7 +83,7 @@ func (s *sources) ask(ctx context.Context, what request) ([][]byte, error) {
 	for i, node := range s.nodes {
 		all.Go(func() {
 			if answers[i], errs[i] = s.askOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
-				errs[i] = fmt.Errorf("source %d: %w", node, errs[i])
+				errs[i] = fmt.Errorf("a part is missing: %w (node %d)", errs[i], node)
 			}
 		})
 	}

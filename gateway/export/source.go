@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	errEnded   = errors.New("it has ended its part")
+	errEnded   = errors.New("its node has ended it")
 	errSources = fmt.Errorf("a cluster serves at most %d replicas and snapshots at once", maxSources)
 )
 

@@ -22,6 +22,9 @@ type Config struct {
 	Eviction
 }
 
+// Follows tells whether the cluster follows a master, so that writes are that master's.
+func (c *Config) Follows() bool { return c.NoExpiry }
+
 // Eviction is how keys are evicted when the node has more memory in use than it may.
 type Eviction struct {
 	MaxMemory int64           // maxmemory in bytes, 0: there is no limit

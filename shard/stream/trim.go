@@ -90,6 +90,8 @@ func (t *trim) check(c *engine.Ctx) bool {
 	case t.limit != 0 && t.by == trimNot:
 		c.Out.Error(errLimitOf)
 		return false
+	case !t.approx && c.Cfg.Follows(): // a master turns ~ into =, and leaves its LIMIT standing
+		t.limit = 0
 	case t.given && !t.approx:
 		c.Out.Error(errExact)
 		return false
