@@ -1,0 +1,57 @@
+package apps
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+const (
+	nodes    = 3
+	patience = 2 * time.Minute
+)
+
+// servers starts a redis-server and a cluster, and returns the port of the one and that of a node of the other.
+func servers(t *testing.T) (redis, troupe string) {
+	redis = target.StartRedis(t, "--enable-debug-command", "yes").Addr
+	gossip, err := freeport.Find(nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, port := range gossip {
+		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d --cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
+		if i == 0 {
+			flags += " --bootstrap-expect 1"
+		}
+		node := target.Start(t, target.Options{Args: strings.Fields(flags)})
+		t.Cleanup(node.Kill) // it need not hand its keys over
+		troupe = node.Addr
+	}
+	for end := time.Now().Add(patience); !settled(troupe); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the nodes do not share the shards")
+		}
+	}
+	return strings.TrimPrefix(redis, "127.0.0.1:"), strings.TrimPrefix(troupe, "127.0.0.1:")
+}
+
+// settled tells whether all nodes have their shards and a copy.
+func settled(addr string) bool {
+	c, err := wire.Dial(addr, patience)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	var st session.ClusterStatus
+	v, _ := c.Do(patience, "TROUPE", "STATUS")
+	return json.Unmarshal(v.Text, &st) == nil && len(st.Nodes) == nodes && len(st.Moves) == 0 &&
+		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Shards < len(st.Shards)/nodes || len(n.CopiedBy) == 0 })
+}
