@@ -1,0 +1,32 @@
+package robustness
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// TestConsoleLogin: a person logs in as one of Redis's users, sees that user's keys, and is out when the user is deleted.
+func TestConsoleLogin(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.pass = "s3cret"
+	c.start(c.nodes...)
+	n := c.nodes[0]
+	n.order("MSET", "app1:mine", "1", "app2:theirs", "2")
+	n.order("ACL", "SETUSER", "one", "on", ">p", "~app1:*", "+@read", "+info")
+	p := browse(t, n.page()+"/#keys")
+	p.shows("#login", "Log in as a user")
+	p.do(chromedp.Focus("[name=user]"), chromedp.KeyEvent("one"), chromedp.Focus("[name=password]"), chromedp.KeyEvent("p\r"))
+	p.shows(".keys", "app1:mine")
+	if text := p.eval("document.body.innerText"); strings.Contains(text, "theirs") {
+		t.Errorf("the page shows another user's key:\n%s", text)
+	}
+	for _, screen := range []string{"clients", "log", "settings"} {
+		p.open(screen)
+		p.shows("body", "Your user may not see the "+screen)
+	}
+	n.order("ACL", "DELUSER", "one")
+	p.shows("#login", "Log in as a user")
+}
