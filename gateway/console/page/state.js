@@ -31,7 +31,7 @@ async function fetched(path, options = {}) {
   if (r.ok) return r
   const why = (await r.text()).trim()
   if (r.status == 401) login.value ||= why
-  throw new Error(why)
+  throw new Error(why, { cause: r.status })
 }
 
 export const getJSON = async path => (await fetched(path)).json()

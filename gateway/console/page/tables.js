@@ -6,17 +6,22 @@ import { Do, say } from './cli.js'
 import { Preview, ToPreview } from './rebalance.js'
 import { Lead, Bar, every, pairs, quote, time, bytes, exact, age, when, plural } from './parts.js'
 
+const denied = { clients: signal(false), log: signal(false), settings: signal(false) } // by the user's rules
+const Denied = ({ what, needs }) => html`<${Lead} say=${`Your user may not see the ${what}.`} why=${'That takes ' + needs}/>`
+
 /* ---------- Clients: who is it? ---------- */
 const clients = signal(null), by = signal('name')
 const GROUPS = { name: c => c.name || 'no name', library: c => c['lib-name'] || 'not said', address: c => c.addr.replace(/:\d+$/, ''), user: c => c.user }
 
 async function askClients() {
   const r = await run(['CLIENT', 'LIST'])
+  denied.clients.value = r.failed && r.text.includes('NOPERM')
   if (!r.failed) clients.value = r.value.trim().split('\n').map(line => Object.fromEntries(line.split(' ').map(f => { const i = f.indexOf('='); return [f.slice(0, i), f.slice(i + 1)] })))
 }
 
 export function Clients() {
   every(2, askClients)
+  if (denied.clients.value) return html`<${Denied} what="clients" needs="CLIENT LIST"/>`
   const groups = new Map(), list = clients.value || []
   for (const c of list) {
     const name = GROUPS[by.value](c), g = groups.get(name) || { name, n: 0, unsent: 0, idle: Infinity, addresses: new Set(), commands: new Map(), ids: [] }
@@ -57,7 +62,8 @@ function download() {
 }
 
 export function Log() {
-  every(2, async () => { lines.value = await getJSON('/log').catch(() => lines.value) })
+  every(2, () => getJSON('/log').then(all => { lines.value = all; denied.log.value = false }, e => { denied.log.value = e.cause == 403 }))
+  if (denied.log.value) return html`<${Denied} what="log" needs="all keys and TROUPE FIGURES"/>`
   const shown = lines.value.filter(l => [time(l.at), l.node, l.say, l.more].join(' ').toLowerCase().includes(word.value.toLowerCase())).slice(0, 500)
   return html`<${Lead} say=${!word.value ? 'What all nodes have said.' : `${plural(shown.length, 'line')} with this word.`} why="The latest first">
       <input class="box" placeholder="Word, node or time" aria-label="Filter" value=${word.value} onInput=${e => { word.value = e.target.value }}/><button class="btn safe" onClick=${download}>Download</button><//>
@@ -69,6 +75,7 @@ export function Log() {
 const settings = signal([]), filter = signal('')
 async function askSettings() {
   const [r, about] = await Promise.all([run(['CONFIG', 'GET', '*']), getJSON('/settings').catch(() => ({}))])
+  denied.settings.value = r.failed && r.text.includes('NOPERM')
   if (!r.failed) settings.value = pairs(r.value).sort().filter(([name]) => about[name]).map(([name, value]) => ({ name, value, ...about[name] }))
 }
 async function change(name, value) {
@@ -88,6 +95,7 @@ function Setting({ s }) {
 
 export function Settings() {
   every(10, askSettings)
+  if (denied.settings.value) return html`<${Denied} what="settings" needs="CONFIG GET"/>`
   const shown = settings.value.filter(s => s.name.includes(filter.value)).sort((a, b) => differs(b) - differs(a) || !b.ignored - !a.ignored || a.fixed - b.fixed)
   return html`<${Lead} say=${`${settings.value.filter(differs).length} of ${settings.value.length} settings differ from their defaults.`} why="Change one and press Enter: all nodes take it">
       <input class="box" placeholder="Part of a name" aria-label="Filter" value=${filter.value} onInput=${e => { filter.value = e.target.value }}/><${Do} command="CONFIG REWRITE">Write to the file<//><//>
