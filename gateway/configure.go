@@ -22,7 +22,7 @@ import (
 // address is known, and sees to it that sessions and shards obey changes.
 func (g *Gateway) configure(cfg *Config, loops int) error {
 	g.Server.SetPorts(g.at.plain.Port, g.at.slots.Port, cfg.ClusterEnabled)
-	g.Server.Ports.Slots.TLS = g.at.SlotsTLS
+	g.Server.Ports.Secure.TLS, g.Server.Ports.Slots.TLS = g.at.TLSPort != 0, g.at.SlotsTLS
 	machine := &machine{Gateway: g, level: cfg.Level, spare: spareFiles(loops, cfg.Cluster != nil)}
 	clients := machine.Clients(int64(cfg.MaxClients))
 	if clients < 1 {

@@ -221,7 +221,7 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	command := terminal.StyleOf(w).Strong
 	password := !g.Server.Limits.Load().Users.Open() // the cluster's
 	auth, target := "", nodeFlags(host, addr.Port, password)
-	l, cli, scheme := gateway.ListeningOf(g), fmt.Sprintf("-h %s -p %d", host, addr.Port), "http"
+	l, cli := gateway.ListeningOf(g), fmt.Sprintf("-h %s -p %d", host, addr.Port)
 	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
 	switch {
 	case addr.Port == 0:
@@ -232,9 +232,6 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 			files += " --cert <file> --key <file>"
 		}
 		cli, target = cli+files, target+files
-	}
-	if l.TLSPort != 0 || l.SlotsTLS {
-		scheme = "https"
 	}
 	if password {
 		auth = " -a <password>"
@@ -248,7 +245,7 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		if !page.IP.IsUnspecified() {
 			at = page.IP.String()
 		}
-		fmt.Fprintf(w, "  Look:     %s\n", command(scheme+"://"+net.JoinHostPort(at, strconv.Itoa(page.Port))))
+		fmt.Fprintf(w, "  Look:     %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(page.Port))))
 	}
 	if l.Port != 0 {
 		fmt.Fprintf(w, "  Measure:  %s\n", command(terminal.Program()+" bench"+target+" --peer"))

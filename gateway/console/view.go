@@ -121,7 +121,7 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 		if t := w.told[n.Number]; t != nil {
 			n.Age = now.Sub(t.at).Milliseconds()
 			if t.node.Console != 0 && st.Nodes[i].Host != "" {
-				n.Console = "http://" + net.JoinHostPort(st.Nodes[i].Host, strconv.Itoa(t.node.Console))
+				n.Console = w.srv.Ports.ConsoleScheme() + net.JoinHostPort(st.Nodes[i].Host, strconv.Itoa(t.node.Console))
 			}
 			n.Version, n.Started, n.Processors = t.node.Version, t.node.Started, t.node.Processors
 			n.Limit = cmp.Or(t.node.Limit, t.node.Machine)

@@ -21,7 +21,7 @@ func refuseHTTP(s *Session, in []byte) {
 	text := "This port is for Redis clients. The node has no page: --console-port gives it one.\n"
 	if port := s.Server.Ports.Console.Load(); port != 0 {
 		host, _, _ := net.SplitHostPort(s.Conn.Local) // a browser comes by TCP
-		text = "This port is for Redis clients. The node's page is at http://" + net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
+		text = "This port is for Redis clients. The node's page is at " + s.Server.Ports.ConsoleScheme() + net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
 	}
 	w.Buf = fmt.Appendf(w.Buf[:0], "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
 	s.Conn.CloseAfterReply()

@@ -25,14 +25,22 @@ type Port struct {
 // Ports are a node's ports. With cluster-enabled both are a Redis Cluster's, and may be the same.
 type Ports struct {
 	Plain, Slots Port
-	Secure       Port         // tls-port: as Plain, with TLS
+	Secure       Port         // tls-port: as Plain, and TLS tells whether there is one
 	Console      atomic.Int32 // of the page for people, 0: there is none
+}
+
+// ConsoleScheme returns what the address of the node's page begins with. The page speaks TLS if a port for clients does.
+func (p *Ports) ConsoleScheme() string {
+	if p.Secure.TLS || p.Slots.TLS {
+		return "https://"
+	}
+	return "http://"
 }
 
 // SetPorts sets the ports, before there are clients.
 func (srv *Server) SetPorts(plain, slots int, clusterEnabled bool) {
 	srv.Ports.Plain, srv.Ports.Slots = Port{server: srv, Number: plain, Cluster: clusterEnabled}, Port{server: srv, Number: slots, Cluster: true}
-	srv.Ports.Secure = Port{server: srv, Number: plain, Cluster: clusterEnabled, TLS: true}
+	srv.Ports.Secure = Port{server: srv, Number: plain, Cluster: clusterEnabled}
 }
 
 // Open is the netloop.Opener of the port's clients.

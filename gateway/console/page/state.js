@@ -83,7 +83,7 @@ export async function follow() {
   for (let next = 0; ; next++) {
     try { await listen() } catch { /* the next one may answer */ }
     while (login.value) await new Promise(r => setTimeout(r, 100))
-    const pages = ['', ...(view.value?.nodes || []).map(n => n.console.replace('http:', location.protocol)).filter(a => a)]
+    const pages = ['', ...(view.value?.nodes || []).map(n => n.console).filter(a => a)]
     await new Promise(r => setTimeout(r, Date.now() - heard.value > SILENT * 4 ? 500 : 20))
     base = pages[next % pages.length]
   }
