@@ -17,6 +17,7 @@ type arbiter struct {
 	moves     uint64
 	processes directory.Process
 	run       map[directory.Process]*process // all that there were
+	exchange  *exchange                      // that is under way, nil: none
 }
 
 // found makes the cluster of all nodes, with the shards spread evenly.
@@ -182,7 +183,7 @@ func (a *arbiter) move() {
 	to := a.w.someNode().number
 	assigned := &a.d.Assignments[i]
 	from := a.d.Member(assigned.Owner)
-	if to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
+	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
 	a.w.Stats.Moves++

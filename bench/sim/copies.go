@@ -9,7 +9,9 @@ import (
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/replay"
 )
 
 // In worlds with copies a node's log is at its partner, which is the next node that is up, instead of on a disk: what is written
@@ -20,6 +22,7 @@ type copied struct {
 	image   *disk.Memory // its log as its partner has it, nil: the process writes that still
 	deposed bool         // another node has taken it over, so that nothing of it counts any more
 	taken   map[directory.Process]*coordinator.Remains
+	handed  map[int]*disk.Memory // by shard: the log of who has handed it over
 }
 
 // seal ends the writing of a process's log.
@@ -80,22 +83,39 @@ func (a *arbiter) takeOver(m *directory.Member) {
 	a.changed()
 }
 
+// read returns what another process's log has come to.
+func read(p *process, image *disk.Memory) *replay.State {
+	store, found, err := persist.Open(persist.Options{
+		FS: image.Copy(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+	})
+	if err != nil {
+		p.w.fail("node %d cannot read the log of another: %v", p.number, err)
+		return &replay.State{}
+	}
+	_ = store.Close()
+	return &found.State
+}
+
+// adopt makes a copy the shard's data. This node's partner has it at once.
+func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
+	s.p.log.Bring(s.index, assigned.Epoch, data)
+	engine.Adopt(s.engine, data, changelog.Kept, s.p.clock())
+}
+
 // remains returns what this process has of another one that it has taken over.
 func remains(p *process, of directory.Process) *coordinator.Remains {
 	if r := p.taken[of]; r != nil {
 		return r
 	}
-	o := persist.Options{
-		FS: p.w.arbiter.run[of].image.Copy(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+	found := read(p, p.w.arbiter.run[of].image)
+	for i, a := range p.env.Where.Load().Assignments {
+		if kept, ok := found.Shards[i]; ok && a.HandedOver() { // it was taken out of the copy
+			kept.KS.Close()
+			delete(found.Shards, i)
+		}
 	}
-	store, found, err := persist.Open(o)
-	if err != nil {
-		p.w.fail("node %d cannot read the log of process %d: %v", p.number, of, err)
-		return nil
-	}
-	_ = store.Close()
 	p.w.Stats.Revived += len(found.Prepared)
-	r, err := coordinator.NewRemains(of, &found.State)
+	r, err := coordinator.NewRemains(of, found)
 	if err != nil {
 		p.w.fail("node %d, process %d: %v", p.number, of, err)
 		return nil
@@ -118,8 +138,7 @@ func (s *shardNode) takeOver(assigned *directory.Assignment) bool {
 		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.Taken, kept.Kept)
 		return false
 	}
-	p.log.Bring(s.index, assigned.Epoch, kept.Data) // so this node's partner has it at once
-	engine.Adopt(s.engine, kept.Data, changelog.Kept, p.clock())
+	s.adopt(assigned, kept.Data)
 	if err := kept.Past.Restore(s.index, s.engine); err != nil {
 		p.w.fail("node %d, shard %d: %v", p.number, s.index, err)
 	}

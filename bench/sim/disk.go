@@ -147,6 +147,9 @@ func (s *storage) has(shard int, assigned *directory.Assignment) bool {
 // revive opens a shard with what an earlier process had, if that is its data; false: it is not.
 func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	p := s.p
+	if assigned.HandedOver() {
+		return s.takeHanded(assigned)
+	}
 	if assigned.Taken != 0 {
 		return s.takeOver(assigned)
 	}

@@ -22,7 +22,8 @@
 // worlds by a minute. Directories reach each node late. Shards move all the while. The
 // kinds of worlds are in sim_test.go, and each checks that it has met what it is for.
 //
-// Data is not replicated, and so one node at a time is in trouble: see node.mayFail. In some
+// One node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
+// also for a planned stop (rest.go). In other
 // worlds nodes have disks (disk.go: shard/persist, on files in memory). Then any number of them may
 // crash at once, and each comes back with what it has written.
 //
@@ -52,7 +53,7 @@
 //
 // # Running it
 //
-// go test ./bench/sim runs a hundred seeds of each kind. For thousands:
+// go test ./bench/sim runs 2,000 seeds, about a hundred of each kind. For more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000

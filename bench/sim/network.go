@@ -113,6 +113,9 @@ func (w *World) strike() {
 	if w.chance(f.Move) {
 		w.arbiter.move()
 	}
+	if w.chance(f.Rest) {
+		rest(w)
+	}
 }
 
 func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	seeds  = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
+	seeds  = flag.Int("seeds", 112, "how many seeds to run of each kind of world")
 	first  = flag.Uint64("seed", 1, "the first of them")
 	worlds = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
 	tell   = flag.Bool("tell", false, "write down what happens in worlds that fail")
@@ -58,6 +58,10 @@ var worldKinds = []worldKind{
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies = true })},
 	{"all copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
 		with(cluster(anything), func(o *Options) { o.Copies = true })},
+	{"rests", 6, "Lent Returned Restarts Takeovers Blocked Groups Workspaces",
+		with(cluster(Faults{Rest: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies, o.Think = true, 800 })},
+	{"all rests", 6, "Lent Restarts Takeovers Revived Moved Groups Pauses Cuts Panics",
+		with(cluster(anything), func(o *Options) { o.Copies, o.Faults.Rest = true, 0.3 })},
 	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.Brief, o.Think = true, 20

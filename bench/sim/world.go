@@ -17,9 +17,9 @@ type Faults struct {
 	Stall              float64 // of a shard, at a tick
 	Lag                float64 // of a directory on its way to a node, up to 2 s
 	// What befalls nodes, each as the probability in a faultTick: a cut of links that
-	// heals, a pause of a whole process, its crash, a move of a shard.
-	Cut, Pause, Crash, Move float64
-	Skew                    int64 // how far clocks are off at most, milliseconds
+	// heals, a pause of a whole process, its crash, a move of a shard, a planned stop.
+	Cut, Pause, Crash, Move, Rest float64
+	Skew                          int64 // how far clocks are off at most, milliseconds
 	// SetBack makes the clock of a node whose process starts again show what it did at the
 	// start before.
 	SetBack bool
@@ -143,8 +143,8 @@ type Troubles struct {
 }
 
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
-// that nobody has heard of. Takeovers are those of a process by its partner.
-type Disks struct{ Revived, Forgotten, Takeovers int }
+// that nobody has heard of. Takeovers are those of a process by its partner. Lent and Returned are shards of planned stops.
+type Disks struct{ Revived, Forgotten, Takeovers, Lent, Returned int }
 
 func (s *Stats) add(o Stats) { add(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
 

@@ -99,6 +99,22 @@ func (w *clusterWorld) arrive(p *process, of directory.Process, move uint64, dat
 	}
 }
 
+// share makes what holders have of shards that were just taken over a part of their copies of the heir.
+func (w *clusterWorld) share(before []directory.Assignment) {
+	for i, was := range before {
+		now := w.s.Assignment(i)
+		heir := w.s.ByNumber(now.Owner)
+		for _, c := range heir.Copies {
+			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.Process) {
+				(&partner{to: to}).standby(heir.Process).data[i] = to.partners.standby[now.Taken].get(i, &was)
+				if p := w.of(heir.Number); p != nil && p.theirs[c] != nil {
+					p.theirs[c].has[i] = now.Epoch
+				}
+			}
+		}
+	}
+}
+
 // copy lets a process look after its partners, as its shell does.
 func (w *clusterWorld) copy(p *process, m *Member) {
 	var all []directory.Member
@@ -195,16 +211,13 @@ func (w *clusterWorld) view() View {
 }
 
 // checkCopies: whoever the catalog has as a copy of a member's log has all that the member has ever acknowledged, but for bare
-// shards.
+// shards of which it is no holder.
 func (w *clusterWorld) checkCopies() {
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
 		owner := w.s.ByNumber(at.Owner)
-		if at.Bare {
-			continue
-		}
 		for _, c := range owner.Copies {
-			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).Process == c.Process {
+			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).Process == c.Process && at.In(c.Process) {
 				if data := to.partners.standby[owner.Process].get(i, &at); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Owner, i, data, w.written[i], at)
 				}

@@ -86,6 +86,9 @@ func (w *clusterWorld) apply(e *Entry) {
 		w.t.Fatal(err)
 	}
 	w.checkLoss(before, safe, e, r)
+	if e.GetTakeOver() != nil {
+		w.share(before)
+	}
 	if then := w.told[e]; then != nil {
 		then(r)
 	}

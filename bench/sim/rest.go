@@ -1,0 +1,147 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+// A planned stop follows gateway/rest.go and partner/give.go. A node seals its shards, lends them to its partner by one entry of the
+// catalog, and ends when its sagas have. Its next process gets them back in the same way. Anything may happen to the node that
+// gives. The one that takes is spared until its own partner has the shards, as one node fails at a time.
+
+// exchange is one of roles.
+type exchange struct {
+	from, to *process
+	epochs   []uint64 // by shard, 0: it stays
+	lent     bool
+	since    int64
+	decided  bool // the catalog has carried it out, or never will
+}
+
+// exchangePatience is how long shards are sealed for an exchange that does not come about, and how long a node waits for its
+// sagas before it ends.
+const exchangePatience = 500
+
+// rest begins to give back what was lent, or else a planned stop.
+func rest(w *World) {
+	if w.arbiter.exchange != nil || !w.agreed() || w.net.severed() {
+		return
+	}
+	d := &w.arbiter.d
+	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
+	to := d.Member(x.from.number).Copies[0].Member
+	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Home != 0 && a.Home != a.Owner }); i >= 0 {
+		x.from, to, x.lent = w.nodes[d.Assignments[i].Owner].p, d.Assignments[i].Home, false
+	}
+	if to == 0 || !x.from.node.mayFail() {
+		return
+	}
+	x.to, x.epochs = w.nodes[to].p, make([]uint64, len(d.Assignments))
+	for i, a := range d.Assignments {
+		if a.Owner == x.from.number && (x.lent || a.Home == to) {
+			x.epochs[i] = a.Epoch
+		}
+	}
+	w.trace("node %d is to give %v to node %d", x.from.number, x.epochs, to)
+	w.arbiter.exchange = x
+	x.each(func(s *shardNode) { s.take(s.engine.Seal) })
+	x.tick()
+}
+
+// each calls f with the shards at the node that gives.
+func (x *exchange) each(f func(*shardNode)) {
+	for i, epoch := range x.epochs {
+		if epoch != 0 {
+			f(x.from.shard(i))
+		}
+	}
+}
+
+// tick proposes the exchange once the shards are sealed and the log is safe, or gives it up.
+func (x *exchange) tick() {
+	p, w := x.from, x.from.w
+	switch {
+	case x.decided:
+		return
+	case w.now-x.since > exchangePatience:
+		x.decided, w.arbiter.exchange = true, nil
+		p.run(func() { x.each(func(s *shardNode) { s.take(s.engine.Unseal) }) })
+		return
+	}
+	w.after(moveTick, x.tick)
+	p.run(func() {
+		sealed := true
+		if x.each(func(s *shardNode) { sealed = sealed && s.engine.Sealed() }); sealed {
+			p.settle()
+			p.gate(p.last(), func() { w.net.send(p.number, 0, x.commit) })
+		}
+	})
+}
+
+// commit is the catalog's entry.
+func (x *exchange) commit() {
+	p, w := x.from, x.from.w
+	m := w.arbiter.d.Member(p.number)
+	if x.decided || m.Incarnation != p.incarnation || m.State == directory.Down {
+		return
+	}
+	x.decided, w.arbiter.exchange = true, nil
+	p.node.illUntil = max(p.node.illUntil, w.now+convalescence)
+	image := cmp.Or(p.image, p.node.disk).Copy()
+	if x.to.handed == nil {
+		x.to.handed = map[int]*disk.Memory{}
+	}
+	for i, epoch := range x.epochs {
+		if epoch == 0 {
+			continue
+		}
+		a := directory.Assignment{Owner: x.to.number, Epoch: epoch + 1, Since: epoch + 1, Taken: m.Process}
+		if x.lent {
+			a.Home = p.number
+			w.Stats.Lent++
+		} else {
+			w.Stats.Returned++
+		}
+		w.arbiter.d.Assignments[i], x.to.handed[i] = a, image
+	}
+	if w.arbiter.changed(); x.lent {
+		x.since = w.now
+		x.end()
+	}
+}
+
+// end ends the process that has lent its shards.
+func (x *exchange) end() {
+	p, w := x.from, x.from.w
+	p.after(moveTick, func() {
+		switch busy := p.sagas.Live() > 0 || p.env.Where.Load().Epoch < w.arbiter.d.Epoch; {
+		case busy && w.now-x.since < exchangePatience:
+			x.end()
+		case !w.calm && p.node.mayFail():
+			p.node.crash(w.between(50, downMost))
+		}
+	})
+}
+
+// takeHanded opens a shard with what the log of the process that has handed it over had at that moment.
+func (s *shardNode) takeHanded(assigned *directory.Assignment) bool {
+	p := s.p
+	found := read(p, p.handed[s.index])
+	defer found.Close()
+	kept := found.Shards[s.index]
+	promised := slices.ContainsFunc(found.Prepared, func(saga replay.Prepared) bool {
+		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
+	})
+	if kept.Epoch != assigned.Epoch-1 || promised {
+		p.w.fail("shard %d is handed over with epoch %d for %d; with a prepared saga: %v", s.index, kept.Epoch, assigned.Epoch, promised)
+		return false
+	}
+	delete(found.Shards, s.index)
+	s.adopt(assigned, kept.KS)
+	return true
+}
