@@ -61,7 +61,8 @@ func root() *cobra.Command {
 	cmd.Flags().SetNormalizeFunc(node.Flags().GetNormalizeFunc())
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "say which version this is")
-	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(), importCommand(), repairCommand(), versionCommand())
+	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(), importCommand(),
+		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return fromEnvironment(c.Flags()) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.SetVersionTemplate("{{.Version}}\n")

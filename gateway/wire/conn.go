@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -173,4 +174,34 @@ func (c *Conn) line() ([]byte, error) {
 		return nil, fmt.Errorf("reply line %q does not end in CRLF", line)
 	}
 	return line[:len(line)-2], nil
+}
+
+// Snapshot reads the answer to SYNC: it returns the RDB file and its size. It calls alive with each sign of life before that. No
+// read waits for longer than timeout.
+func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, size int64, err error) {
+	in := bufio.NewReader(patient{c, timeout})
+	line, err := in.ReadSlice('\n')
+	for ; err == nil && len(line) == 1; line, err = in.ReadSlice('\n') {
+		alive()
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	if _, err := fmt.Sscanf(string(line), "$%d\r\n", &size); err != nil {
+		return nil, 0, errors.New(strings.TrimPrefix(strings.TrimSpace(string(line[1:])), "ERR "))
+	}
+	return io.LimitReader(in, size), size, nil
+}
+
+// patient reads from a connection with a timeout for each read.
+type patient struct {
+	c       *Conn
+	timeout time.Duration
+}
+
+func (p patient) Read(b []byte) (int, error) {
+	if err := p.c.net.SetReadDeadline(time.Now().Add(p.timeout)); err != nil {
+		return 0, err
+	}
+	return p.c.in.Read(b)
 }

@@ -83,8 +83,12 @@ func (ks *Keyspace) Flush(n int) (keys int) {
 // names returns all keys of a database.
 func (ks *Keyspace) names(db int) []Key {
 	var names []Key
-	for i := range ks.dbs[db].tables {
-		ks.dbs[db].tables[i].Each(func(r data.Ref) bool {
+	tables, all := ks.dbs[db].tables, ks.Len(db)
+	for i := 0; i < len(tables) && len(names) < all; i++ {
+		if tables[i].Len() == 0 {
+			continue
+		}
+		tables[i].Each(func(r data.Ref) bool {
 			names = append(names, ks.keyOf(db, r))
 			return true
 		})

@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+const (
+	indexName = "index.json"
+	// unfinished is the name of a file until it is durable.
+	unfinished = "unfinished"
+)
+
+// Entry is a backup in the index. Its JSON is for programs, so names stay.
+type Entry struct {
+	File    string    `json:"file"`
+	Cluster string    `json:"cluster"`
+	Began   time.Time `json:"began"` // it has all that was acknowledged by then
+	Keys    int64     `json:"keys"`
+	Bytes   int64     `json:"bytes"`
+	SHA256  string    `json:"sha256"`
+}
+
+// List returns the backups in a folder, the newest last.
+func List(dir string) (all []Entry, err error) {
+	path := filepath.Join(dir, indexName)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(b, &all) != nil || slices.ContainsFunc(all, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
+		return nil, fmt.Errorf("%s is no index of backups", path)
+	}
+	return all, nil
+}
+
+// Check returns an error unless a folder has the backup's file as it was written.
+func (e *Entry) Check(dir string) error {
+	f, err := os.Open(filepath.Join(dir, e.File))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
+		return err
+	}
+	if hex.EncodeToString(sum.Sum(nil)) != e.SHA256 {
+		return fmt.Errorf("%s is damaged: its checksum is not that of the index", f.Name())
+	}
+	return nil
+}
+
+// Folder is one that this process writes backups to.
+type Folder struct {
+	fs  *disk.OS
+	all []Entry
+}
+
+// Open locks a folder, which it makes if there is none. Close must follow.
+func Open(dir string) (*Folder, error) {
+	fs, err := disk.OpenOS(dir)
+	if err != nil {
+		return nil, err
+	}
+	all, err := List(dir)
+	if err != nil {
+		return nil, errors.Join(err, fs.Close())
+	}
+	return &Folder{fs, all}, nil
+}
+
+// Close unlocks the folder.
+func (f *Folder) Close() error { return f.fs.Close() }
+
+// Add adds an RDB file, unless that cannot be read to its end.
+func (f *Folder) Add(cluster string, began time.Time, file io.Reader) (Entry, error) {
+	e := Entry{File: began.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster, Began: began.UTC().Truncate(time.Millisecond)}
+	err := f.write(e.File, func(w io.Writer) error {
+		sum := sha256.New()
+		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{
+			Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
+			Take: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
+		})
+		if err == nil {
+			e.Keys, e.Bytes, e.SHA256 = int64(read.Keys), read.Bytes, hex.EncodeToString(sum.Sum(nil))
+		}
+		return err
+	})
+	if err != nil {
+		return e, err
+	}
+	return e, f.index(append(f.all, e))
+}
+
+// Keep removes all backups but the newest ones.
+func (f *Folder) Keep(newest int) error {
+	old := f.all[:max(0, len(f.all)-newest)]
+	if err := f.index(f.all[len(old):]); err != nil {
+		return err
+	}
+	for _, e := range old {
+		if err := f.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// index replaces the index.
+func (f *Folder) index(all []Entry) error {
+	err := f.write(indexName, func(w io.Writer) error {
+		out := json.NewEncoder(w)
+		out.SetIndent("", "  ")
+		return out.Encode(all)
+	})
+	if err == nil {
+		f.all = all
+	}
+	return err
+}
+
+// write makes a durable file, or none.
+func (f *Folder) write(name string, fill func(io.Writer) error) error {
+	file, err := f.fs.Create(unfinished)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fill(file), file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, f.fs.Remove(unfinished))
+	}
+	return errors.Join(f.fs.Rename(unfinished, name), f.fs.SyncDir())
+}
