@@ -59,8 +59,19 @@ func TestCopiesOutliveKills(t *testing.T) {
 		l.begin()
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
+		key, other := c.keyOf(victim, "probe"), c.nodes[(slices.Index(c.nodes, victim)+1)%len(c.nodes)]
 		victim.kill()
-		time.Sleep(rand.N(4 * time.Second)) // others may take over before the node is back, or when it comes
+		if killed := time.Now(); rand.IntN(2) == 0 {
+			c.await("a write", func() string {
+				if v, err := other.ask("SET", key, "v"); string(v.Text) != "OK" {
+					return fmt.Sprint(v.Format(), err)
+				}
+				return ""
+			})
+			t.Logf("its keys take writes again after %.2f s", time.Since(killed).Seconds())
+		} else {
+			time.Sleep(rand.N(3 * time.Second)) // others may take over when the node is back
+		}
 		victim.start()
 		victim.awaitStart()
 		l.end()

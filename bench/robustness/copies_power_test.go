@@ -165,6 +165,9 @@ func TestPowerLoss(t *testing.T) {
 			t.Parallel()
 			const keys = 1000
 			c, h := keptTwice(t, nodes, keys, "--log-level", "debug"), &chain{t: t}
+			if *blackouts > 1 { // with checkpoints, and copies that are written anew
+				c.nodes[0].order("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
+			}
 			check := func(durable int64) {
 				c.settle(c.nodes...)
 				at := h.moment(c.nodes[0].client(1))
@@ -212,4 +215,30 @@ func (c *cluster) goOnWithout(i int) {
 		return fmt.Sprint(st, err)
 	})
 	c.nodes[0].awaitStart()
+}
+
+// TestPowerLossOfOne: of two nodes the one with the vote loses its power, so the other cannot go on. When the first is back its copy
+// takes over, and nothing is lost.
+func TestPowerLossOfOne(t *testing.T) {
+	t.Parallel()
+	c, h := keptTwice(t, 2, 0, "--log-level", "debug"), &chain{t: t}
+	victim, others := c.leads()
+	end := h.run(c.nodes...)
+	c.marked()
+	h.advance(c)
+	end()
+	victim.kill()
+	victim.forgetUnsynced()
+	c.await("the end of the other's lease", func() string {
+		if others[0].view().Quorum {
+			return "it serves"
+		}
+		return ""
+	})
+	victim.boot()
+	c.start(victim)
+	c.served()
+	if at := h.moment(victim.client(1)); at < h.done.Load() {
+		t.Errorf("the cluster is back at step %d of %d", at, h.done.Load())
+	}
 }

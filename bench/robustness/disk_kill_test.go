@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -78,6 +79,9 @@ func (w *accountWriter) step(t *testing.T) {
 	switch err := w.client.Incr(ctx, w.key("counter")).Err(); {
 	case err == nil:
 		w.counted++
+	case errors.Is(err, syscall.ECONNREFUSED):
+		time.Sleep(lookEvery)
+		return
 	case !notDone(err):
 		w.unsure++
 	}
@@ -99,7 +103,7 @@ func (w *accountWriter) step(t *testing.T) {
 // notDone tells whether a command was certainly not carried out.
 func notDone(err error) bool {
 	var e redis.Error
-	return errors.As(err, &e) && !strings.HasPrefix(e.Error(), "UNKNOWN")
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &e) && !strings.HasPrefix(e.Error(), "UNKNOWN")
 }
 
 // check compares what the nodes have with what they have acknowledged.

@@ -137,7 +137,10 @@ func judged(c *Cluster, e *catalog.Entry) (first *catalog.Entry, refused catalog
 		c.reports.Lock()
 		defer c.reports.Unlock()
 		v := view(c, &replica.Status{})
-		if first = s.Before(e, v); first.GetRewind() == nil && catalog.Unheard(s, e, v) {
+		if first = s.Before(e, v); first.GetRewind() != nil && survivor(c, s) {
+			first = nil
+		}
+		if first.GetRewind() == nil && catalog.Unheard(s, e, v) {
 			refused = catalog.OthersUnheard
 		}
 		if first != nil || refused != catalog.Accepted {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/marks"
@@ -69,4 +71,13 @@ func (m Marks) asked(ctx context.Context, _ transport.From, payload []byte) ([]b
 		return nil, err
 	}
 	return json.Marshal(a)
+}
+
+// survivor tells whether gossip sees a process with keys that the catalog has. It may be down only because the catalog had no leader,
+// and may have acknowledged more than the last mark has.
+func survivor(c *Cluster, s *catalog.State) bool {
+	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
+		now, ok := c.nodes.of(m.ID)
+		return ok && !m.Witness && now.Status == membership.Alive && now.Incarnation == m.Incarnation
+	})
 }

@@ -310,7 +310,12 @@ func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
 
 // part frees the copies of shards that their owner has given away, once this node has taken those that it was to have.
 func (c *copied) part(d *directory.Directory) {
-	c.with(func() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.busy { // this is not worth a pause of the link, as with would make
+		c.idle.Wait()
+	}
+	if !c.over {
 		c.standby.Part(func(n int) uint64 {
 			a := d.Assignments[n]
 			if a.Bare && a.HandedOver() && a.Taken == c.of.Process && mutual(d, a.Owner) {
@@ -318,7 +323,7 @@ func (c *copied) part(d *directory.Directory) {
 			}
 			return a.Epoch
 		})
-	})
+	}
 }
 
 // drop ends the copy, and frees it.

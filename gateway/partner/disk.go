@@ -91,6 +91,7 @@ func (k keeper) write(c *copied, frames []byte, anew bool) {
 	}
 	if anew && c.had > 0 {
 		c.disk.needed, _ = f.Cut() // Append has the error too
+		c.disk.whole = 0
 	}
 	err := f.Append(frames)
 	if err == nil && k.o.Disk.Policy() == persist.Always {
@@ -122,12 +123,15 @@ func (k keeper) run() {
 	for synced := time.Now(); sleep(k.ctx, keepEvery); {
 		d := k.o.Where.Load()
 		for _, c := range k.counted(d) {
-			c.with(func() {
-				if k.due(c) {
-					k.renew(c)
-				}
-			})
-			k.save(c, d)
+			c.mu.Lock()
+			due, was := k.due(c), c.disk
+			c.mu.Unlock()
+			if due {
+				c.with(func() { k.renew(c) })
+			}
+			if due || was.needed != 0 || was.files != nil && was.whole != d.Layout() && whole(d, c) {
+				k.save(c, d)
+			}
 		}
 		if time.Since(synced) >= syncEvery {
 			if synced = time.Now(); k.o.Disk.Policy() != persist.Never {
@@ -160,10 +164,15 @@ func (k keeper) counted(d *directory.Directory) (all []*copied) {
 	return all
 }
 
+// whole tells whether a copy has all shards of its owner.
+func whole(d *directory.Directory, c *copied) bool {
+	return slices.Contains(d.InSync(c.of.Member), d.Me())
+}
+
 // due tells whether the files of a copy have become long, or have failed. The caller holds the copy's mutex.
 func (k keeper) due(c *copied) bool {
 	if f := c.disk.files; f != nil {
-		return f.Bytes() > max(k.o.Disk.Least(), 2*c.disk.saved, 2*c.standby.Used())
+		return f.Bytes() > max(k.o.Disk.Least(), 2*c.disk.saved, 2*c.weighed.Load().Used())
 	}
 	return !c.disk.failed.IsZero() && time.Since(c.disk.failed) > diskAgain
 }
@@ -206,7 +215,7 @@ func (k keeper) save(c *copied, d *directory.Directory) {
 		case more && c.position != seen:
 			seen, rest = c.position, saveRest*time.Since(began)
 		case !more && c.disk.files != nil:
-			if was, c.disk.needed = c.disk, 0; slices.Contains(d.InSync(c.of.Member), d.Me()) {
+			if was, c.disk.needed = c.disk, 0; whole(d, c) {
 				c.disk.whole = d.Layout()
 			}
 		}
