@@ -121,7 +121,7 @@ const (
 // startInquest lets clients loose on nodes; homes says on which node each key lies.
 func startInquest(c *cluster, seed uint64, homes [historyKeys]*node, clientsOf ...*node) *inquest {
 	c.t.Helper()
-	loadHistoryLibrary(c.t, clientsOf[0].addr())
+	clientsOf[0].order("FUNCTION", "LOAD", "REPLACE", historyLibrary)
 	q := &inquest{c: c, start: time.Now(), stop: make(chan struct{})}
 	st := c.nodes[0].view()
 	for i, home := range homes {
