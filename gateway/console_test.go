@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // paged starts a node with a page.
@@ -73,6 +74,23 @@ func TestConsoleCommands(t *testing.T) {
 	} {
 		if _, got := fetch(t, "POST", base+"/run", c.order); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s, want %s", c.order, got, c.want)
+		}
+	}
+}
+
+// TestConsoleRefusesAllWrites: until the page is unlocked, no command with the flag write runs.
+func TestConsoleRefusesAllWrites(t *testing.T) {
+	g, base := paged(t, "")
+	for _, info := range g.Server.Table.All() {
+		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
+			continue
+		}
+		words := strings.Split(info.FullName, "|")
+		for len(words) < int(max(info.Row.Arity, -info.Row.Arity)) {
+			words = append(words, "1")
+		}
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(words, " ")+`"}`); !strings.Contains(got, "this page is read only") {
+			t.Errorf("%v: %s", words, got)
 		}
 	}
 }

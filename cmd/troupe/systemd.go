@@ -3,6 +3,7 @@ package main
 import (
 	"log/slog"
 	"strings"
+	"sync/atomic"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 )
@@ -16,8 +17,11 @@ func notify(state string) {
 
 // withStatus returns a function that calls say, and makes `systemctl status` show the same.
 func withStatus(say func(string)) func(string) {
+	var last atomic.Value // a node that waits says the same ten times a second
 	return func(what string) {
-		say(what)
+		if say(what); last.Swap(what) == what {
+			return
+		}
 		notify("STATUS=" + strings.ReplaceAll(what, "\n", " "))
 	}
 }

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Limits of the search for an exchange between two nodes.
+// Limits of the search for an exchange.
 const (
+	maxBusy       = 4 // nodes for which one is looked for
 	maxCandidates = 8 // shards of each node that are considered
 	maxTries      = 8 // exchanges that are checked against Plan
 )
@@ -28,7 +29,7 @@ func Relief(shards []Shard, members []Member, leastLoad, leastWork int64) []Move
 	}
 	slices.SortStableFunc(p.nodes, func(a, b *node) int { return cmp.Compare(b.work, a.work) })
 	idle, slack := p.nodes[len(p.nodes)-1], max(leastWork, total/int64(len(p.nodes))/LoadSlack)
-	for _, busy := range p.nodes {
+	for _, busy := range p.nodes[:min(len(p.nodes), maxBusy)] {
 		if busy.work-idle.work <= slack {
 			break
 		}

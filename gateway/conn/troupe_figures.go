@@ -112,7 +112,7 @@ func figuresOf(args [][]byte) (w wantedFigures, ok bool) {
 // Figures returns what this node tells of itself, to TROUPE FIGURES with these words.
 func Figures(srv *session.Server, args [][]byte) *figures.Node {
 	w, _ := figuresOf(args)
-	d, saves := srv.Env.Where.Load(), srv.Saves.Status()
+	d := srv.Env.Where.Load()
 	n := &figures.Node{
 		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, Console: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), Limit: ownLimit(srv), Machine: process.SystemBytes(), Waiting: srv.Stats.Blocked.Load(), Shards: []figures.Shard{},
@@ -124,6 +124,7 @@ func Figures(srv *session.Server, args [][]byte) *figures.Node {
 	if srv.Loading() != "" { // it has neither shards nor a cluster yet
 		return n
 	}
+	saves := srv.Saves.Status()
 	n.Vitals, n.Jobs = vitals(srv, &saves), jobs(srv, &saves)
 	n.Hot, n.Vitals.Hot = srv.Calls.Hot.Between(w.since, w.until)
 	if w.names {
