@@ -179,7 +179,7 @@ var secrets = map[string]map[string]int{
 	"auth":          {"auth": 2},
 	"hello":         {"auth": 2},
 	"migrate":       {"auth": 1, "auth2": 2},
-	"config|set":    {"masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
+	"config|set":    {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
 	"troupe|import": {"look": 1, "start": 1, "data": 1},
 }
 
