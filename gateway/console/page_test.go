@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // Limits of the page: what a browser loads, compressed, and the length of a module, as the house has them for Go.
@@ -46,22 +48,30 @@ func TestPageIsSmall(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	now := time.Unix(1000, 0)
-	token := newToken("secret", now.Add(time.Minute))
-	for name, c := range map[string]struct {
-		token, password string
-		at              time.Time
-		want            bool
-	}{
-		"good":             {token, "secret", now, true},
-		"late":             {token, "secret", now.Add(time.Hour), false},
-		"another password": {token, "changed", now, false},
-		"longer":           {"9" + token, "secret", now, false},
-		"none":             {"", "secret", now, false},
-		"half":             {"2000.", "secret", now, false},
+	with := func(password string) *acl.Users {
+		users, err := acl.Read(nil, acl.Stored{RequirePass: password})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return users
+	}
+	users, now := with("secret"), time.Now().Unix()
+	token := newToken(users, users.Default, now+3600)
+	for name, c := range map[string]struct{ token, password string }{
+		"good":             {token, "secret"},
+		"late":             {newToken(users, users.Default, now-1), "secret"},
+		"another password": {token, "changed"},
+		"longer":           {"9" + token, "secret"},
+		"none":             {"", "secret"},
+		"not signed":       {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		if got := valid(c.token, c.password, c.at); got != c.want {
-			t.Errorf("%s: %v", name, got)
+		g, r := guard{srv: &session.Server{}}, httptest.NewRequest("GET", "/view", nil)
+		var limits session.Limits
+		limits.Users = with(c.password)
+		g.srv.Limits.Store(&limits)
+		r.Header.Set("Authorization", "Bearer "+c.token)
+		if in := g.loggedIn(r) != nil; in != (name == "good") {
+			t.Errorf("%s: logged in: %v", name, in)
 		}
 	}
 }
