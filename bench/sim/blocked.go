@@ -60,7 +60,6 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 		begin := p.sagas.Handoff(b.Waiter.Saga, again, func() { p.replied(served, string(again.Out.Buf)) })
 		b.Waiter.Handoff = func(db int, key []byte, position uint64) {
 			c.w.Stats.Handed++
-			served.woken = string(key)
 			p.submitted[again] = served
 			begin(db, key, position)
 		}

@@ -19,7 +19,6 @@ type op struct {
 	watch   *op
 	watches []saga.Watch // that it gave
 	again   bool         // a blocked call runs once more
-	woken   string       // by which of its keys
 	now     int64        // by its node's clock
 	began   int64        // by the true clock
 	epochs  []uint64     // of shards, as its node knew them when it began

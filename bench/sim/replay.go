@@ -129,9 +129,6 @@ func (r *reference) run(o *op) (text string, blocked bool) {
 	}
 	call := r.w.call(o, info)
 	call.Now = startTime
-	if o.woken != "" && o.words[0] == "BLPOP" { // it is served from that key if it can be
-		call.Args = toArgs(slices.Insert(slices.Clone(o.words), 1, o.woken))
-	}
 	if o.watch != nil {
 		call.Watches = r.watches[o.watch]
 	}

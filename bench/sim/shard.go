@@ -29,6 +29,9 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return
 	}
+	if assigned.Taken != 0 {
+		s.leave() // it may have been here before, and have missed the directories since
+	}
 	if s.revive(assigned) {
 		w.times[s.index] = timing{}
 		s.heed()
