@@ -194,7 +194,7 @@ func (s *storage) commits(t *engine.Task) {
 	o := s.p.w.calls[t.Saga]
 	wrote, known := s.changed[changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}]
 	if o != nil && o.moment != nil && o.attempt == t.Attempt && (wrote || !known) {
-		o.moment.reads = !wrote
+		o.moment.reads = !wrote || o.waits // a place in a queue is not in the log
 		o.moment.depends(s.p, s.last())
 	}
 }
