@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,8 +28,8 @@ func buildCommit(t *testing.T, commit string) string {
 	return filepath.Join(cmd.Dir, "troupe")
 }
 
-// TestRollingUpgrade: the nodes of an earlier version are replaced under load, one after the other. No client gets an error, nothing
-// is lost, and in the end the cluster has copies and survives a kill.
+// TestRollingUpgrade: the nodes of an earlier version are replaced under load, one after the other. No client of the others gets an error, nothing
+// is lost, and in the end the cluster has copies and survives a kill. (Versions without copies hang up on their own clients when they end.)
 func TestRollingUpgrade(t *testing.T) {
 	if *upgradeFrom == "" {
 		t.Skip("give -upgrade-from")
@@ -41,18 +42,20 @@ func TestRollingUpgrade(t *testing.T) {
 	c.start(c.nodes...)
 	c.settle(c.nodes...)
 	c.inSync(c.nodes...)
-	tr := trafficOf(t, 5, 2, (*node).anywhere, repeated, c.nodes...)
-	for _, n := range c.nodes {
+	var all []*traffic
+	for i, n := range c.nodes {
+		tr := startTraffic(t, uint64(i), 2, slices.Delete(slices.Clone(c.nodes), i, i+1)...)
 		time.Sleep(warmUp)
 		n.terminate()
 		n.build = nil
 		c.start(n)
 		c.settle(c.nodes...)
 		c.inSync(c.nodes...)
+		tr.end()
+		all = append(all, tr)
 	}
 	c.marked()
 	c.inSync(c.nodes...)
-	tr.end()
 	c.nodes[0].kill()
 	c.await("a takeover", func() string {
 		if st, err := c.nodes[1].status(); err != nil || memberOf(st, c.nodes[0].name).Shards > 0 {
@@ -60,5 +63,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		return ""
 	})
-	tr.verify(c.nodes[1])
+	for _, tr := range all {
+		tr.verify(c.nodes[1])
+	}
 }
