@@ -114,7 +114,8 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
 	}
-	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
+	before := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
+	defer runtime.GOMAXPROCS(before) // tests run many nodes in one process
 	cfg.Say = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
 	cfg.Say, cfg.Progress = withStatus(cfg.Say), withStatus(cfg.Progress)
 	for anew := true; anew; {
