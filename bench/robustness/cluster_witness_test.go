@@ -55,6 +55,7 @@ func TestWitness(t *testing.T) {
 	}
 	for _, n := range c.nodes {
 		client := redis.NewClient(&redis.Options{Addr: n.slotsAddr()})
+		//lint:ignore SA1019 most clients still ask so
 		slots, err := client.ClusterSlots(t.Context()).Result()
 		_ = client.Close()
 		if err != nil || len(slots) == 0 {

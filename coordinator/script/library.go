@@ -42,10 +42,9 @@ func NewLibrary(name, code string, functions []Function) *Library {
 // second; this is about as much, and the same on every node.
 const loadSteps = 20_000_000
 
-const (
-	errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
-	badName                    = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
-)
+const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
+
+const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
 // ReadLibrary runs the code of a library to learn its functions, which may take half a second. The error is a reply.Error.
 func (e *Engine) ReadLibrary(code string) (*Library, error) {
