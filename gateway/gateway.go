@@ -183,6 +183,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err != nil {
 		return err
 	}
+	g.Server.Load("it looks for its cluster")
 	if err := startConsole(g, cfg); err != nil {
 		return err
 	}

@@ -2,6 +2,9 @@ package gateway_test
 
 import (
 	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -69,5 +72,53 @@ func askEarly(t *testing.T, addr string, i int, refused func()) {
 			t.Error("INFO: ", info)
 		}
 		c.ClientList(t.Context())
+	}
+}
+
+// TestPageWhileLoading: the page and the metrics answer while the node waits for others, and while it gets its shards.
+// The race detector watches that.
+func TestPageWhileLoading(t *testing.T) {
+	configs := founders(t, 2)
+	port := gossipPorts(t, 1)[0]
+	configs[0].Console, configs[0].Logger = gateway.ConsoleConfig{Port: port, Given: true}, slog.New(slog.DiscardHandler)
+	joined := make(chan *gateway.Gateway, 2)
+	join := func(cfg gateway.Config) {
+		g, err := gateway.Join(t.Context(), cfg)
+		if err != nil {
+			t.Error(err)
+		}
+		joined <- g
+	}
+	status := func(path string) int {
+		r, err := http.Get(fmt.Sprint("http://127.0.0.1:", port, path))
+		if err != nil {
+			return 0
+		}
+		defer r.Body.Close()
+		_, _ = io.Copy(io.Discard, r.Body)
+		return r.StatusCode
+	}
+	go join(configs[0])
+	end := time.Now().Add(memberPatience)
+	for status("/ready") != http.StatusServiceUnavailable && time.Now().Before(end) {
+		time.Sleep(time.Millisecond)
+	}
+	go join(configs[1])
+	var lookers sync.WaitGroup
+	for _, path := range []string{"/metrics", "/view", "/names", "/commands"} {
+		lookers.Go(func() {
+			for status("/ready") != http.StatusOK {
+				if code := status(path); code != http.StatusOK || time.Now().After(end) {
+					t.Errorf("%s: status %d, and the node is not ready", path, code)
+					return
+				}
+			}
+		})
+	}
+	lookers.Wait()
+	for range 2 {
+		if g := <-joined; g != nil {
+			defer g.Stop()
+		}
 	}
 }

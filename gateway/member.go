@@ -62,7 +62,6 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err erro
 			tell(news)
 		}
 	}
-	g.Server.Load("it looks for its cluster")
 	joined := make(chan error, 1)
 	go func() {
 		if cfg.Cluster == nil {

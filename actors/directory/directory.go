@@ -382,6 +382,9 @@ func NewStore(d *Directory) *Store {
 // Load returns the newest directory.
 func (s *Store) Load() *Directory { return s.now.Load() }
 
+// Reset takes d whatever its epoch: the node begins with it.
+func (s *Store) Reset(d *Directory) { s.now.Store(d) }
+
 // Advance takes d if it is newer than what the store holds, and tells whether.
 func (s *Store) Advance(d *Directory) bool {
 	for {

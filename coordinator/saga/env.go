@@ -103,6 +103,7 @@ type counters struct {
 func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
 		Table:   table,
+		Where:   &directory.Store{},
 		Memory:  shard.NewMemory(),
 		sizing:  sizing{Slices: UsualSlices},
 		outside: outside{Scripts: script.New(script.Options{}), Running: &Running{}},
@@ -140,9 +141,10 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 	return e
 }
 
-// Open sets the node's shards. Nobody may use e meanwhile.
+// Open sets the node's shards. Meanwhile others may use e.Where, and nothing else of e.
 func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
-	e.Slots, e.Where, e.Shards = slots, directory.NewStore(directory.Single(slots)), shards
+	e.Slots, e.Shards = slots, shards
+	e.Where.Reset(directory.Single(slots))
 	e.Memory.Serve(shards)
 }
 

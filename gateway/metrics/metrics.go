@@ -49,7 +49,11 @@ func (s sink) put(k kind, name, help string, value float64, labels ...string) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(to chan<- prometheus.Metric) {
-	began, s, info := time.Now(), sink{to}, conn.OwnInfo(c.srv)
+	session.Inspect(c.srv, func() { c.collect(sink{to}) })
+}
+
+func (c *collector) collect(s sink) {
+	began, info := time.Now(), conn.OwnInfo(c.srv)
 	for _, m := range fields {
 		if v, ok := number(info[m.field]); ok {
 			s.put(m.kind, "redis_"+m.name, m.help, v)

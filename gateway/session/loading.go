@@ -73,6 +73,15 @@ func (srv *Server) Loaded(open func() error) error {
 	return nil
 }
 
+// Inspect runs look, which may read the node's shards from any goroutine: a node that loads does not get them meanwhile.
+func Inspect(srv *Server, look func()) {
+	if srv.Loading() != "" {
+		srv.loading.mu.RLock()
+		defer srv.loading.mu.RUnlock()
+	}
+	look()
+}
+
 // awaits tells whether a command is refused while the node loads: by Redis's flag, or because it needs
 // shards or other nodes.
 func awaits(info *command.Info) bool {

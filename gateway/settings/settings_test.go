@@ -134,10 +134,11 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 	}
 }
 
-// obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, and INFO.
+// obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, INFO,
+// and links to other servers.
 var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
-	"latency-tracking-info-percentiles": true}
+	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true, "tls-replication": true}
 
 // A value that a parameter takes must have an effect, or the table says why not.
 func TestEveryTakenValueHasAnEffectOrAReason(t *testing.T) {
