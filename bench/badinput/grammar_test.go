@@ -23,7 +23,7 @@ var numbers = []string{
 var apart = map[string]bool{
 	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true, "reset": true,
 	"client|reply": true, "client|kill": true, "client|pause": true, "config|set": true, "script|kill": true,
-	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true,
+	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true, "sync": true, "psync": true,
 }
 
 // TestNumbersOfEveryCommand gives each numeric argument of each command values

@@ -100,9 +100,8 @@ func (e *era) hear(s *stripe, now uint32) {
 	e.now = now
 	n := 0
 	for n < len(e.ended) && e.ended[n].era+1 < now {
-		if p := e.ended[n]; p.pinned {
-			p.listed = false
-		} else {
+		p := e.ended[n]
+		if p.listed = false; !p.pinned {
 			s.forget(p)
 		}
 		e.ended[n] = nil
@@ -130,9 +129,9 @@ func newParticipant(o *engine.Order) *participant {
 // keptReplies bounds the memory for replies, and that for locks, that a participant keeps for the next saga.
 const keptReplies = 16 << 10
 
-// retire gives back the memory of a participant that nobody names any more.
+// retire gives back the memory of a participant that has been forgotten, unless its era or its shards still name it.
 func (p *participant) retire() {
-	if max(cap(p.answer.Out), cap(p.locks)) > keptReplies || p.ending.Load() {
+	if max(cap(p.answer.Out), cap(p.locks)) > keptReplies || p.listed || p.ending.Load() {
 		return
 	}
 	*p = participant{

@@ -121,8 +121,10 @@ func (n *Participants) Take(o *engine.Order) *engine.Answer {
 // run begins a round, or answers again if it is over.
 func (n *Participants) run(s *stripe, o *engine.Order) *engine.Answer {
 	s.mu.Lock()
-	p, era := s.live[o.Saga], s.era(n.process(o.Saga))
-	if era.hear(s, o.Era); era.late(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.inside) {
+	era := s.era(n.process(o.Saga))
+	era.hear(s, o.Era) // first, as that may forget this saga's last attempt
+	p := s.live[o.Saga]
+	if era.late(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.inside) {
 		s.mu.Unlock()
 		return nil
 	}

@@ -1,0 +1,67 @@
+package participant
+
+import (
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// crowded is a host that many goroutines may use. None of its sagas is to be run again.
+type crowded struct{ *node }
+
+func (c crowded) Do(t *engine.Task) {
+	if t.Kind == engine.TaskRetry {
+		c.net.t.Errorf("saga %d is undone, and nobody has asked for that", t.Saga)
+	}
+	answer(t)
+}
+
+// Log lets other goroutines run in the middle of an order.
+func (crowded) Log() *changelog.Log {
+	runtime.Gosched()
+	return nil
+}
+
+// TestOrderForgetsItsOwnLastAttempt: an order's era makes the node forget the same saga's attempt before. The memory
+// of that goes to another saga, which the order must leave alone.
+func TestOrderForgetsItsOwnLastAttempt(t *testing.T) {
+	const coordinators, sagas = 8, 64
+	n := New(crowded{newNet(t).nodes[1]}, 0, func(id engine.SagaID) directory.Process { return directory.Process(id / sagas) })
+	var all sync.WaitGroup
+	for c := range engine.SagaID(coordinators) {
+		all.Go(func() {
+			for attempt := range uint32(100) {
+				for i := range engine.SagaID(sagas) {
+					o := engine.Order{Saga: (c+1)*sagas + (i+engine.SagaID(attempt)*37)%sagas, Attempt: uint64(attempt + 1), Round: 1, Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}}}
+					for _, o.Kind = range []engine.OrderKind{engine.OrderRun, engine.OrderAbort} {
+						n.Take(&o)
+					}
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// TestListedIsNotUsedAgain: a participant that is forgotten by time is still on the list of its era, which
+// must not forget another saga in its place.
+func TestListedIsNotUsedAgain(t *testing.T) {
+	n := newNet(t)
+	at := n.nodes[1]
+	n.run(1, 1, 1, true, 3)
+	n.end(1, engine.OrderCommit, 1)
+	at.Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Now: n.now, Ending: engine.Ending{Keep: true}})
+	at.Take(&engine.Order{Kind: engine.OrderResolve, Saga: 7, Attempt: 1, Now: n.now})
+	n.now += keptAfter
+	at.Tick(n.now)
+	n.run(1, 2, 1, true, 3)
+	at.Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
+	if got := strings.Join(at.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
+		t.Errorf("the prepared saga was forgotten: %s", got)
+	}
+}
