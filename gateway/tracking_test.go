@@ -125,10 +125,13 @@ func (c *cacher) listen() {
 		if err != nil {
 			return
 		}
+		push := kind[0] == '>' // before the next read overwrites it
 		text := c.one()
 		c.mu.Lock()
 		switch key, stale := strings.CutPrefix(text, "invalidate "); {
-		case kind[0] != '>':
+		case !push && len(c.asked) == 0:
+			c.t.Errorf("a reply to nothing: %q", text)
+		case !push:
 			if key := <-c.asked; text[0] != '-' { // a node may not have been reachable
 				c.copies[key] = text
 			}
