@@ -15,8 +15,7 @@ type beat struct{ now time.Time }
 type heart struct {
 	gateway *Gateway
 	beats   int
-	full    bool // as the other nodes were told, see tellRoom
-	fenced  int  // beats since the node's lease has run out, 0: it has not
+	fenced  int // beats since the node's lease has run out, 0: it has not
 }
 
 // giveUpAfter is how many beats after the end of its lease a node ends the connections of clients whose changes no partner
@@ -27,7 +26,7 @@ const giveUpAfter = int(2500 * time.Millisecond / tickEvery)
 func (h *heart) Receive(ctx actor.Context) {
 	if m, ok := ctx.Message().(beat); ok {
 		h.gateway.beat(m.now, h.beats)
-		h.tellRoom()
+		h.gateway.ticks.room.tell(h.gateway, h.beats%reapEvery == 0)
 		if h.fenced++; !h.gateway.Server.Fenced() {
 			h.fenced = 0
 		}

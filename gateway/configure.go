@@ -116,6 +116,7 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	}
 	g.Server.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
 	g.storage.links.in.Changed()
+	g.ticks.room.tell(g, false)
 }
 
 // backlog is how many connections may wait to be accepted: Go asks for as many

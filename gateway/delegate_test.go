@@ -2,6 +2,9 @@ package gateway_test
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -53,6 +56,29 @@ func TestCallsAreSentWhole(t *testing.T) {
 		expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 		for i, c := range clients {
 			expect(t, c, fmt.Sprint(other+len(clients)+i+1), "EVALSHA", sha(body), 1, "limiter")
+		}
+	})
+}
+
+// TestCallsAreCountedWhereTheClientIs: INFO has what a script or a transaction has called and what has failed there, whichever
+// node has run it.
+func TestCallsAreCountedWhereTheClientIs(t *testing.T) {
+	both(t, func(t *testing.T, nodes []*gateway.Gateway, clients []*redis.Client) {
+		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
+		for _, key := range keysOn(nodes, 0) {
+			expect(t, clients[0], "OK", "EVAL", "redis.call('SET', KEYS[1], 'a') redis.pcall('INCR', KEYS[1]) return redis.call('SET', KEYS[1], 'b')", 1, key)
+			w := dialWire(t, nodes[0])
+			w.send("MULTI", "GET "+key, "LPOP "+key, "EXEC", "PING")
+			w.expect("+OK", "+QUEUED", "+QUEUED", "b -WRONGTYPE Operation against a key holding the wrong kind of value", "+PONG")
+		}
+		counted := regexp.MustCompile(`(?s)cmdstat_incr:calls=3,\S*failed_calls=3.*cmdstat_lpop:calls=3,\S*failed_calls=3.*cmdstat_set:calls=6,` +
+			`.*errorstat_ERR:count=3.*errorstat_WRONGTYPE:count=3`)
+		for i, c := range clients {
+			lines := splitLines(do(t, c, "INFO", "commandstats", "errorstats"))
+			slices.Sort(lines)
+			if got := strings.Join(lines, "\n"); i == 0 && !counted.MatchString(got) || i > 0 && strings.Contains(got, "cmdstat_set") {
+				t.Errorf("node %d:\n%s", i+1, got)
+			}
 		}
 	})
 }

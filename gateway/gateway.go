@@ -144,8 +144,11 @@ type Gateway struct {
 	storage  storage
 }
 
-// ticks is the goroutine that sends beats.
-type ticks struct{ stop, done chan struct{} }
+// ticks is the goroutine that sends beats, and what these have told other nodes.
+type ticks struct {
+	stop, done chan struct{}
+	room       room
+}
 
 // Start starts a node that serves clients when it returns.
 func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg) }
@@ -159,7 +162,7 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	if cfg.Cluster != nil && cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}
-	g := &Gateway{ticks: ticks{make(chan struct{}), make(chan struct{})}, log: cfg.Logger}
+	g := &Gateway{ticks: ticks{stop: make(chan struct{}), done: make(chan struct{})}, log: cfg.Logger}
 	g.shutdown = &shutdown{g: g, say: cfg.Say, over: make(chan struct{})}
 	g.keeper = newKeeper(g, cfg)
 	if err := g.at.listen(&cfg); err != nil {
@@ -247,7 +250,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
 	g.Server.Guard.Describe = conn.Describe
-	g.openStreams(cfg)
+	g.openStreams(cfg, tracking.Riders{Tracker: copies})
 	g.storage.links = openLinks(g)
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)

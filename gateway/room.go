@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -26,15 +27,22 @@ func hearRoom(g *Gateway) peer.Listener {
 	}
 }
 
-// tellRoom tells the other nodes when this one becomes full or has room again, and now and then that it is still full.
-func (h *heart) tellRoom() {
-	g := h.gateway
+// room is what the other nodes were told last.
+type room struct {
+	mu   sync.Mutex
+	full bool
+}
+
+// tell tells the other nodes when this one becomes full or has room again; with again, also that it is still full.
+func (r *room) tell(g *Gateway, again bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	m, d := g.Node.Env.Memory, g.Node.Env.Where.Load()
 	full := m.Over() && (m.Barren() || g.Node.Env.Config.Load().Policy == keyspace.NoEviction)
-	if full == h.full && (!full || h.beats%reapEvery != 0) || d.Mixed { // a node of an older version does not know the topic
+	if full == r.full && (!full || !again) || d.Mixed { // a node of an older version does not know the topic
 		return
 	}
-	h.full = full
+	r.full = full
 	content := []byte{0}
 	if full {
 		content[0] = 1

@@ -43,6 +43,9 @@ func TestMemoryIsEachNodesOwn(t *testing.T) {
 			until(t, "all know that a node is full", func() bool { return do(t, c, "MSET", k[0], "b", k[1], "a", k[2], "b") == oom })
 			expect(t, c, "[b a b]", "MGET", k[0], k[1], k[2])
 			expect(t, c, "OK", "MSET", k[0], "b", k[2], "b")
+			w := dialWire(t, nodes[i])
+			w.send("MULTI", "SET "+k[1]+" b", "DISCARD")
+			w.expect("+OK", "-"+oom, "+OK")
 			const script = "redis.call('GET', KEYS[2]) return redis.call('SET', KEYS[1], 'b')"
 			if got := do(t, c, "EVAL", script, 2, k[0], k[1]); !strings.HasPrefix(got, oom) {
 				t.Errorf("node %d: a script: %s", i, got)

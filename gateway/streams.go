@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -20,12 +21,15 @@ type StreamTLS struct {
 }
 
 // openStreams makes the streams to other nodes, which are dialled once there are any.
-func (g *Gateway) openStreams(cfg *Config) {
+func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 	o := peer.Options{
 		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
-		Gate:      func(flags command.Flag) reply.Error { return g.Server.Scarce(flags) },
-		User:      func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
-		Ready:     g.Server.KnowsCall,
+		Gate:  func(flags command.Flag) reply.Error { return g.Server.Scarce(flags) },
+		User:  func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
+		Ready: g.Server.KnowsCall, Riders: riders,
+		Called: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
+			return session.Called(g.Server, dst, calls)
+		},
 		Recovered: g.Server.Recovered, Fenced: g.Server.Fenced,
 		Log: func(from *directory.Member, c net.Conn) {
 			if p := g.storage.partners; p != nil {

@@ -10,7 +10,7 @@ import (
 // TestTopics: each topic of messages between nodes has a letter of its own.
 func TestTopics(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
-	for _, folder := range []string{"session", "pubsub", "conn", "settings"} {
+	for _, folder := range []string{"session", "pubsub", "conn", "settings", "tracking", "export", "importer"} {
 		more, _ := filepath.Glob(filepath.Join(folder, "*.go"))
 		files = append(files, more...)
 	}

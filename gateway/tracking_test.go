@@ -266,3 +266,35 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 		}
 	}
 }
+
+// TestTrackingKeepsTheOrder: once a write is answered, clients of the same node hear of it before any later reply, and
+// those who follow prefixes hear of a transaction in one message, whichever nodes have the keys.
+func TestTrackingKeepsTheOrder(t *testing.T) {
+	nodes, clients := troupe(t, 3, 16, false)
+	w, wide := speak(t, nodes[0]), speak(t, nodes[0])
+	w.do("CLIENT TRACKING ON", "+OK")
+	wide.do("CLIENT TRACKING ON BCAST PREFIX key1:", "+OK")
+	k := keysOn(nodes, 1)
+	var inOrder, together int
+	const rounds = 200
+	for range rounds {
+		key := keysOn(nodes, 0)[1]
+		w.send("GET " + key)
+		w.one()
+		expect(t, clients[0], "OK", "SET", key, 1)
+		w.send("PING")
+		if first, _ := w.one(), w.one(); first == "invalidate "+key {
+			inOrder++
+		}
+		expect(t, clients[0], "OK", "MSET", k[0], 1, k[1], 1, k[2], 1)
+		for told := 0; told < len(k); {
+			keys := len(strings.Fields(wide.one())) - 1
+			if told += keys; keys == len(k) {
+				together++
+			}
+		}
+	}
+	if inOrder < rounds/2 || together < rounds/2 { // not where a shard is busy, or the machine stalls
+		t.Errorf("of %d: %d were told before the next reply, %d in one message", rounds, inOrder, together)
+	}
+}

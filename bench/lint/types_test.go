@@ -39,7 +39,6 @@ var largeTypes = map[string]size{
 	"gateway.Config":                {19, 1},
 	"gateway/netloop.loop":          {21, 20},
 	"gateway/peer.Net":              {18, 40},
-	"gateway/peer.serving":          {16, 22},
 	"gateway/peer.stream":           {19, 22},
 	"gateway/pubsub.Hub":            {17, 46},
 	"gateway/session.Server":        {21, 38},

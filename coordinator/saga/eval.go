@@ -127,8 +127,10 @@ func runScript(t *Tx, what script.Request) {
 	if err != nil {
 		unwind(err)
 	}
-	if t.env.Ran != nil {
-		caller.passedOn(t.Out.Buf[from:])
+	caller.passedOn(t.Out.Buf[from:])
+	if t.Call.Ran != nil {
+		t.Call.Ran(caller.calls)
+	} else if t.env.Ran != nil {
 		t.env.Ran(caller.calls)
 	}
 }

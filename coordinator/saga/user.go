@@ -14,6 +14,8 @@ type Rules struct {
 	Gate func(command.Flag) reply.Error
 	// User restricts the commands that scripts call and the keys that SORT looks up. Nil: all are allowed.
 	User *acl.User
+	// Ran, if not nil, stands for Env.Ran: the call's client is at another node.
+	Ran func(calls []ScriptCall)
 }
 
 // maxDenials is how many denials of one call ACL LOG hears of, at most.

@@ -17,8 +17,8 @@ import (
 
 // Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
 var Commands = []session.Command{
-	{Row: &replicaofRow, Run: replicaof, Here: nothingHere},
-	{Row: &slaveofRow, Run: replicaof, Here: nothingHere},
+	{Row: &replicaofRow, Run: replicaof, Here: nothingHere, Waits: true},
+	{Row: &slaveofRow, Run: replicaof, Here: nothingHere, Waits: true},
 	{Row: &ImportRow, Run: troupeImport},
 }
 
@@ -97,10 +97,6 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 
 // later does work on a goroutine of its own, and then replies with its error, or by write.
 func later(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
-	if r.Tx != nil { // only a node that is in no cluster does not postpone it
-		r.Out.Error("ERR Command not allowed inside a transaction")
-		return
-	}
 	r.Later(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
 			r.Out.Error(reply.Error("ERR " + strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")))

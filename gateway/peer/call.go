@@ -11,6 +11,22 @@ import (
 // the ownership of all its shards, if it can do so without waiting. Otherwise it refuses, and the client's
 // node coordinates a saga.
 
+// called is the rider with the calls of the script that has just run.
+type called struct {
+	note  func([]saga.ScriptCall) // nil: they are counted here
+	topic Topic
+	list  []byte
+}
+
+// keptCalled is the largest list whose memory is kept.
+const keptCalled = 4 << 10
+
+func (c *called) clear() {
+	if c.list = c.list[:0]; cap(c.list) > keptCalled {
+		c.list = nil
+	}
+}
+
 // call runs a command on several keys.
 func (s *serving) call(f *frame) error {
 	_, content, ok := takeUint(f.content, true)
@@ -52,7 +68,10 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 			done = true
 		}
 	}()
-	rules := saga.Rules{Gate: s.net.Gate}
+	if c := &s.called; c.note == nil && s.rides.possible && s.net.Called != nil {
+		c.note = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.Called(c.list, calls) }
+	}
+	rules := saga.Rules{Gate: s.net.Gate, Ran: s.called.note}
 	if r.User != nil {
 		if rules.User = s.net.User(string(r.User)); rules.User == nil {
 			return false

@@ -32,6 +32,8 @@ const (
 
 	kindTally // from the node that has dialled: a question for its engine.TallyView
 
+	kindRider // from the other one, see Riders
+
 	kindEnd
 )
 

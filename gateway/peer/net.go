@@ -42,6 +42,10 @@ type Options struct {
 	User func(name string) *acl.User
 	// Ready tells whether this node has the script of a call. If not, it fetches the script for the next call.
 	Ready func(cmd *command.Info, args [][]byte) bool
+	// Called appends to dst what the node of a script's client is to know of the script's calls. nil: nothing.
+	Called func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
+	// Riders may be nil.
+	Riders Riders
 	// Fenced tells that the node may not serve its shards just now.
 	Fenced func() bool
 	// Recovered is told of a panic that one connection has survived.

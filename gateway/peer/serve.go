@@ -13,10 +13,10 @@ import (
 
 // serving is a stream that a peer has opened, with its requests. It is a netloop.Session.
 type serving struct {
-	net        *Net
-	loop       *Loop
-	conn       *netloop.Conn
-	from       directory.Number // 0 before its hello
+	net  *Net
+	loop *Loop
+	conn *netloop.Conn
+	caller
 	request    wire.Request
 	prefetched prefetched
 	large      largeFrame
@@ -25,10 +25,17 @@ type serving struct {
 	owned      *shard.Handle
 	now        int64
 	fenced     bool
-	lanes      *lanes
-	barrier    barrier
-	patient    *time.Timer // until its hello
-	served     uint64      // requests and orders in this turn
+	served     uint64 // requests and orders in this turn
+	called     called
+}
+
+// caller is what is known of the peer that has opened a stream.
+type caller struct {
+	from    directory.Number // 0 before its hello
+	patient *time.Timer      // until then
+	lanes   *lanes
+	barrier barrier
+	rides   rides
 }
 
 // Open is the netloop.Opener of the port for streams.
@@ -48,6 +55,7 @@ func (n *Net) Open(c *netloop.Conn, worker any) netloop.Session {
 // Data implements netloop.Session.
 func (s *serving) Data(in []byte) (consumed int) {
 	s.now, s.fenced = time.Now().UnixMilli(), s.net.Fenced()
+	s.rides.board(s.net.Riders, s.from)
 	defer s.rest()
 	defer func() {
 		if p := recover(); p != nil {
@@ -138,6 +146,7 @@ func (s *serving) hello(f *frame) error {
 	if err == nil {
 		s.from, s.lanes, s.barrier = h.number, s.net.lanesOf(h), newBarrier(len(s.net.env.Shards))
 		s.patient.Stop()
+		s.rides.possible = f.id >= ridersSince
 	}
 	return err
 }
@@ -152,6 +161,15 @@ func (s *serving) frame(k kind, id uint64, content []byte) {
 // finish ends a frame in the connection's output.
 func (s *serving) finish(start int) {
 	finish(s.conn.W.Buf, start)
+	if c := &s.called; len(c.list) > 0 {
+		s.conn.W.Buf = insertRider(s.conn.W.Buf, start, c.topic, c.list)
+		c.clear()
+	}
+	if by := s.rides.boarded; by != nil {
+		if topic, content := by.Take(s.from); content != nil {
+			s.conn.W.Buf, s.rides.carried = insertRider(s.conn.W.Buf, start, topic, content), true
+		}
+	}
 	s.conn.Hold(start)
 }
 
@@ -235,6 +253,7 @@ func (s *serving) release() {
 // rest ends a turn.
 func (s *serving) rest() {
 	s.release()
+	s.rides.alight(s.from)
 	forget(&s.request)
 	s.prefetched.end()
 	s.orders.Release()
@@ -332,4 +351,7 @@ func (s *serving) Closed() {
 	s.release()
 	s.large.Drop()
 	s.patient.Stop()
+	if s.rides.carried {
+		s.net.Riders.Dropped(s.from)
+	}
 }

@@ -265,6 +265,8 @@ func (s *stream) take(f *frame) error {
 		q.asker.Refused(q.ticket, request)
 	case kindAnswer:
 		return s.net.answered(f.content, s.loop)
+	case kindRider:
+		return s.net.hear(s.to, f.content, nil)
 	case kindTold:
 		s.net.told(s, f.id, f.content)
 	default:
@@ -296,6 +298,9 @@ func (s *stream) Closed() {
 		delete(s.loop.streams, s.to)
 	}
 	s.net.broken(s)
+	if s.net.Riders != nil && !s.retiring {
+		s.net.Riders.Missed(s.to)
+	}
 	list := s.asked.all()
 	requests := s.again(list)
 	for _, q := range list {

@@ -37,35 +37,3 @@ func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
 	}
 	w.OK()
 }
-
-// ran counts the commands that a script has called. They are not timed: each is held to have taken as long as others of
-// its kind.
-func ran(srv *Server, calls []saga.ScriptCall) {
-	tracks := srv.Limits.Load().Slow.Tracks
-	alike := uint64(0) // calls of one command in a row are counted at once
-	for i := range calls {
-		if calls[i].Error != nil {
-			srv.Stats.Errors.Add(1)
-			srv.Calls.countErrors(calls[i].Error)
-		}
-		if calls[i].Cmd == nil {
-			continue
-		}
-		c := &srv.Calls.byID[calls[i].Cmd.ID]
-		if calls[i].Rejected {
-			c.rejected.Add(1)
-			continue
-		}
-		if alike++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
-			c.note(c.average(), alike, tracks)
-			c.calls.Add(alike)
-			alike = 0
-		}
-		if calls[i].Args != nil {
-			srv.Hub.Show(nil, calls[i].DB, calls[i].Args)
-		}
-		if calls[i].Failed {
-			c.failed.Add(1)
-		}
-	}
-}

@@ -29,6 +29,9 @@ type Copies interface {
 	Follow(d *directory.Directory)
 	// Tick is to be called a few times a second.
 	Tick()
+	// SagaBegins and SagaEnds enclose a saga that this node coordinates: clients that follow prefixes hear of its changes together.
+	SagaBegins()
+	SagaEnds()
 }
 
 // leave ends what other parts of the node do for a session by its wish.

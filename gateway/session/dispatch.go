@@ -250,7 +250,9 @@ func (s *Session) answer(out *reply.Writer) {
 	s.router.ended()
 	s.Replies.write(out.Buf)
 	if out.Errs > 0 {
-		s.w.erred(s.last, out.Buf, out.Errs)
+		if s.w.erred(s.last, out.Buf, out.Errs); s.last.Row == &execRow {
+			s.tx.countFailed(out.Buf)
+		}
 	}
 	s.Replies.settle()
 	s.endTurn()

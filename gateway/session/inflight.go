@@ -54,6 +54,10 @@ func (f *inflight) finished(ticket uint64, out []byte) {
 	a.timing = nil
 	if len(out) > 0 && out[0] == '-' {
 		s.w.erred(a.info, out, 1)
+	} else if isExec(a.info) {
+		if n := s.tx.countFailed(out); n > 0 {
+			s.w.erred(nil, out, n)
+		}
 	}
 	r.put(ticket, out)
 	if r.len() == 0 {

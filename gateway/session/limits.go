@@ -130,7 +130,7 @@ func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
 }
 
 // lacksRoom tells whether a node has no room that has one of a command's keys, or this one if it has none. A command on
-// one key is sent to the node that has it in any case, which judges for itself.
+// one key is sent to the node that has it in any case, which judges for itself, unless it is part of a transaction.
 func lacksRoom(s *Session, info *command.Info, args [][]byte) bool {
 	others := &s.Server.admission.full
 	now := s.w.clock()
@@ -142,7 +142,7 @@ func lacksRoom(s *Session, info *command.Info, args [][]byte) bool {
 		switch owner := env.Shards[env.Slots.Shard(slot.Of(args[k.Pos]))].Owner(); {
 		case owner == 0 && s.router.full:
 			return true
-		case owner != 0 && info.Route != command.RouteSingle && others.nodes[owner].Load() >= now:
+		case owner != 0 && (info.Route != command.RouteSingle || s.tx.queue != nil) && others.nodes[owner].Load() >= now:
 			return true
 		}
 	}

@@ -15,8 +15,9 @@ type transaction struct {
 	s          *Session
 	queue      *queue // nil: outside of MULTI
 	watches    []saga.Watch
-	postponing bool         // some commands of the running transaction run after it, see splice.go
-	selected   func(db int) // sets the database that a transaction has selected
+	running    []*command.Info // the commands of the last EXEC
+	postponing bool            // some commands of the running transaction run after it, see splice.go
+	selected   func(db int)    // sets the database that a transaction has selected
 }
 
 // queue is the commands between MULTI and EXEC.
@@ -95,8 +96,8 @@ func exec(s *Session, r *LocalCall) {
 	if !q.failed && s.router.fetchScripts(r.Cmd, r.Args, q.commands) {
 		return
 	}
-	t.queue = nil
-	if why := refusal(s, q); why != "" {
+	why := refusal(s, q)
+	if t.queue = nil; why != "" {
 		t.unwatch()
 		r.Out.Error(abortedBy(why))
 		return
@@ -117,10 +118,14 @@ func exec(s *Session, r *LocalCall) {
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, Selected: t.selected}
 	later := t.postpone(q.commands)
+	t.expect(q.commands)
 	if len(watches) == 0 && len(later) == 0 {
 		countQueue(s, q.commands, db)
-		ticket, start := s.Replies.next(), s.w.began
+		ticket, start, from, errs := s.Replies.next(), s.w.began, len(r.Out.Buf), r.Out.Errs
 		s.router.call(call, nil) // which copies what outlives it
+		if r.Out.Errs > errs {
+			t.countFailed(r.Out.Buf[from:])
+		}
 		if s.input.settings.Slow.timed() {
 			s.router.timed(ticket, start, time.Since(start), q.logged)
 		}
@@ -133,6 +138,7 @@ func exec(s *Session, r *LocalCall) {
 		s.Server.unwatch(watches)
 		if v, _ := reply.Parse(out.Buf); !v.Null() {
 			countQueue(s, q.commands, db)
+			t.countFailed(out.Buf)
 		}
 		if s.input.settings.Slow.timed() {
 			s.router.answered(&timing{start: start, args: q.logged()})

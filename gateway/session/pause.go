@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // admission keeps clients, their commands, or the replies to them, back.
@@ -40,6 +41,7 @@ func Pause(srv *Server, d time.Duration, writes bool) {
 		}
 	}
 	a.pause.Store(p)
+	pauseShards(srv)
 	time.AfterFunc(time.Until(p.until), func() {
 		if a.pause.CompareAndSwap(p, nil) {
 			wake(srv)
@@ -54,7 +56,13 @@ func Unpause(srv *Server) {
 	}
 }
 
+// pauseShards tells the shards whether there is a pause: their keys do not expire during one.
+func pauseShards(srv *Server) {
+	srv.EachShard(func(e *engine.Engine) { e.KS.Paused = srv.admission.pause.Load() != nil })
+}
+
 func wake(srv *Server) {
+	pauseShards(srv)
 	for _, s := range srv.Clients() {
 		s.posts.whileOpen(func() {
 			held := s.input.held

@@ -20,6 +20,9 @@ func (s *Session) Data(in []byte) (consumed int) {
 	s.w.timed = false
 	s.input.release(s)
 	s.input.seen = s.w.clock()
+	if s.posts.stale.some.Load() {
+		tellStale(s) // what was known before the commands came, before their replies
+	}
 	start := len(s.Conn.W.Buf)
 	s.input.size = len(in)
 	if s.public.killed.Load() {

@@ -48,6 +48,8 @@ type Command struct {
 	Here HereHandler
 	// InTurn tells that in a transaction this node's part is done in its turn, too, as the commands behind it may need it.
 	InTurn bool
+	// Waits tells that its reply comes later also on a node that is alone, so it never runs inside a transaction.
+	Waits bool
 	// Wide tells whether a command with these words concerns all nodes; nil: with any words.
 	Wide func(args [][]byte) bool
 }
@@ -283,7 +285,10 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	srv.SetPorts(0, 0, false)
 	weighRest(srv)
 	srv.lease.Store(math.MaxInt64)
-	env.Ran = func(calls []saga.ScriptCall) { ran(srv, calls) }
+	env.Ran = func(calls []saga.ScriptCall) {
+		countCalls(srv, calls)
+		showCalls(srv, calls)
+	}
 	env.Denied = deniedInScript
 	byRow := map[*command.Row]Command{}
 	for _, c := range commands {

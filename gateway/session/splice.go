@@ -27,11 +27,11 @@ func (srv *Server) wide(cmd *command.Info, args [][]byte) bool {
 }
 
 // postpone returns the commands of a transaction that concern all nodes, if there are other nodes or one of them
-// writes: libraries and users must not change for a transaction that may still be undone.
+// waits or writes: libraries and users must not change for a transaction that may still be undone.
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
 	writes := func(q saga.Queued) bool {
-		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd))
+		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Waits)
 	}
 	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 && !slices.ContainsFunc(queue, writes) {
 		return nil

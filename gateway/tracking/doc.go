@@ -11,6 +11,11 @@
 // forget all copies, and so they have as soon as their own node cannot reach the other. A shard that leaves its node makes
 // the readers of its keys forget them, as does one that has more readers than it may remember.
 //
+// # The order
+//
+// What a command of another node changes rides back with its reply (peer.Riders). So, as in Redis, clients of the writer's
+// node hear of it before the reply to any later command. Where a shard was busy, and at other nodes, it may come after that.
+//
 // # All keys with a prefix
 //
 // Clients in the mode BCAST are told of every change of certain keys. Each node knows the prefixes that the clients of each

@@ -21,6 +21,7 @@ type node struct {
 	mu       sync.Mutex
 	untold   []byte   // records
 	lost     bool     // something may not have arrived: its clients have to forget all copies
+	answered bool     // untold has a record whose answer matters, so it does not ride
 	asking   bool     // a message is under way, or about to be
 	told     uint64   // version of this node's prefixes that it knows
 	missed   bool     // it did not know them while clients relied on that
@@ -97,7 +98,7 @@ func (n *node) add(t *Tracker, record func([]byte) []byte) {
 	n.mu.Lock()
 	had := len(n.untold)
 	n.untold = record(n.untold)
-	more := len(n.untold) > had
+	more := len(n.untold) > had && t.boarded[n.number].Load() == 0
 	if len(n.untold) > maxUntold {
 		n.untold, n.lost = nil, true
 	}
@@ -120,7 +121,7 @@ func (n *node) push(t *Tracker) {
 		content = appendPrefixes(content, prefixes)
 	}
 	content = append(content, n.untold...)
-	n.untold, n.lost = nil, false
+	n.untold, n.lost, n.answered = nil, false, false
 	if len(content) == 0 || !there {
 		n.asking = false
 		n.mu.Unlock()
@@ -200,11 +201,23 @@ func (n *node) knows(by *peer.Net) uint64 {
 	return n.told
 }
 
+// take tells this node's clients what has changed at another node.
+func (t *Tracker) take(in *message) {
+	if in.forget {
+		t.forgetHere(false)
+	}
+	t.here(in.changes, in.wide)
+}
+
 // receive takes what another node tells.
 func (t *Tracker) receive(from directory.Number, content []byte, answer func([]byte)) error {
 	var in message
-	if err := in.parse(content); err != nil || answer == nil {
+	if err := in.parse(content); err != nil {
 		return errMalformed
+	}
+	if answer == nil { // a rider
+		t.take(&in)
+		return nil
 	}
 	t.mu.RLock()
 	n := t.nodes[from]
@@ -213,10 +226,7 @@ func (t *Tracker) receive(from directory.Number, content []byte, answer func([]b
 		answer([]byte{answerAgain})
 		return nil
 	}
-	if in.forget {
-		t.forgetHere(false)
-	}
-	t.here(in.changes, in.wide)
+	t.take(&in)
 	gone := t.redirected(in.redirected)
 	if !in.follows {
 		answer(gone)

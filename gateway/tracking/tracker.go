@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -25,6 +26,10 @@ type Tracker struct {
 	nodes   map[directory.Number]*node // the others
 	version uint64                     // grows with the prefixes of wide
 	waits   []*wait
+	batch
+
+	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
+	boarded [directory.MaxMembers + 1]atomic.Int32
 }
 
 // New returns a tracker without clients. Attach joins it to its node.
@@ -33,7 +38,7 @@ func New() *Tracker {
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		nodes: map[directory.Number]*node{},
 	}
-	t.Tell = t.tell
+	t.Tell, t.batch.tracker = t.tell, t
 	return t
 }
 
@@ -81,6 +86,7 @@ func (t *Tracker) follow(s *session.Session, mode *session.Tracking) {
 		t.wide = append(t.wide, s)
 	}
 	if wide || is {
+		t.batch.wanted.Store(len(t.wide) > 0)
 		t.version++
 	}
 }
@@ -154,7 +160,10 @@ func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string
 	case to != nil:
 		session.TellStale(to, session.Stale{Keys: keys, Redirected: true})
 	case n != nil:
-		n.add(t, func(b []byte) []byte { return appendRedirected(b, mode.Redirect, keys) })
+		n.add(t, func(b []byte) []byte {
+			n.answered = true
+			return appendRedirected(b, mode.Redirect, keys)
+		})
 	default:
 		broken(s, mode)
 	}
@@ -211,7 +220,9 @@ func (t *Tracker) here(changes, wide []engine.Change) {
 			}
 		}
 	}
-	t.broadcast(wide)
+	if len(t.wide) > 0 && !t.batch.keep(wide) {
+		t.broadcast(wide)
+	}
 }
 
 // broadcast tells the clients that follow prefixes, each in one message for each of its prefixes.

@@ -211,9 +211,9 @@ func (e *Engine) run(r *Request) {
 	e.Commands++
 	reads := r.Cmd.Flags&command.ReadOnly != 0
 	e.KS.CountLookups, e.KS.Untouched, e.copies.by = reads && !isUnasked(r.Args), r.Client.Untouched, r.Client.author(reads)
-	e.KS.Tell = e.teller
+	e.KS.Tell, e.KS.Hiding = e.teller, e.KS.Paused && reads
 	e.handlers[r.Cmd.ID](c)
-	if e.KS.Tell = nil; c.left {
+	if e.KS.Tell, e.KS.Hiding = nil, false; c.left {
 		e.Commands--
 		if e.KS.CountLookups {
 			keyspace.Uncount(e.KS)

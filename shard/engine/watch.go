@@ -24,6 +24,7 @@ type watchEntry struct {
 
 // Watch adds a watcher to a key. It returns the key's version, for Unchanged.
 func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
+	e.KS.Hiding = false
 	e.KS.Peek(k) // removes an expired key now, so that this is no change later
 	at := watchKey{k.DB, string(k.Name)}
 	entry := e.watched[at]
@@ -44,6 +45,7 @@ func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
 
 // Unchanged tells whether the key has not changed since that version.
 func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
+	e.KS.Hiding = false
 	e.KS.Peek(k) // expiry between WATCH and EXEC is a change
 	entry := e.watched[watchKey{k.DB, string(k.Name)}]
 	return entry != nil && entry.changed < version

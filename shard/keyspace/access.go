@@ -36,7 +36,10 @@ func DefaultAging() Aging { return Aging{LogFactor: 10, DecayMinutes: 1} }
 type access struct {
 	clock uint32
 	aging Aging
-	uses  uint64 // counted with LFU, as a seed for random numbers
+	// Paused suspends ExpireSome during CLIENT PAUSE. Hiding, which is set for commands that only read then, makes Peek pass over
+	// a key whose time has come and leave it where it is.
+	Paused, Hiding bool
+	uses           uint64 // counted with LFU, as a seed for random numbers
 }
 
 // SetAging sets how clocks count. As in Redis, present clocks are misread at first after a change of LFU.

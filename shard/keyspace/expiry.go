@@ -18,7 +18,7 @@ func (ks *Keyspace) ExpiredTotal() uint64 { return ks.expired }
 // ExpireSome checks about n keys with an expiry, from where the last call stopped. It removes those that have
 // expired, and returns how many. It leaves out keys for which skip returns true, as a saga has locked them.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
-	if ks.ActiveExpiryOff || ks.aging.NoExpiry {
+	if ks.ActiveExpiryOff || ks.Paused || ks.aging.NoExpiry {
 		return 0
 	}
 	volatile := 0

@@ -176,7 +176,9 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 		return 0
 	}
 	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.ended && !ks.aging.NoExpiry {
-		ks.expire(k, r)
+		if !ks.Hiding {
+			ks.expire(k, r)
+		}
 		return 0
 	}
 	return r

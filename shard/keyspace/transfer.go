@@ -77,6 +77,7 @@ type Makers [Stream + 1]Maker
 func (ks *Keyspace) Successor(seed uint64) *Keyspace {
 	s := New(ks.first, ks.count, seed)
 	s.ActiveExpiryOff, s.aging, s.uses, s.counters = ks.ActiveExpiryOff, ks.aging, ks.uses, ks.counters
+	s.Paused = ks.Paused
 	return s
 }
 

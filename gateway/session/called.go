@@ -1,0 +1,147 @@
+package session
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// What a script or a transaction calls is counted at its client's node, as all commands are.
+
+// topicCalled is the topic of riders that list what a delegated script has called: for each call the command's number, its
+// outcome, and the length and code of its ScriptCall.Error.
+const topicCalled peer.Topic = 'L'
+
+// The bits of an outcome.
+const (
+	calledFailed = 1 << iota
+	calledRejected
+)
+
+var errCalled = errors.New("malformed list of a script's calls")
+
+// showCalls shows the commands that a script has called to those who monitor.
+func showCalls(srv *Server, calls []saga.ScriptCall) {
+	for i := range calls {
+		if calls[i].Args != nil {
+			srv.Hub.Show(nil, calls[i].DB, calls[i].Args)
+		}
+	}
+}
+
+// countCalls counts the commands that a script has called. They are not timed: each is held to have taken as long as others of
+// its kind.
+func countCalls(srv *Server, calls []saga.ScriptCall) {
+	tracks := srv.Limits.Load().Slow.Tracks
+	alike := uint64(0) // calls of one command in a row are counted at once
+	for i := range calls {
+		if calls[i].Error != nil {
+			srv.Stats.Errors.Add(1)
+			srv.Calls.countErrors(calls[i].Error)
+		}
+		if calls[i].Cmd == nil {
+			continue
+		}
+		c := &srv.Calls.byID[calls[i].Cmd.ID]
+		if calls[i].Rejected {
+			c.rejected.Add(1)
+			continue
+		}
+		if alike++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
+			c.note(c.average(), alike, tracks)
+			c.calls.Add(alike)
+			alike = 0
+		}
+		if calls[i].Failed {
+			c.failed.Add(1)
+		}
+	}
+}
+
+// Called implements peer.Options.Called.
+func Called(srv *Server, dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
+	showCalls(srv, calls)
+	for i := range calls {
+		c, number, outcome := &calls[i], uint64(0), byte(0)
+		if c.Cmd != nil {
+			number = uint64(c.Cmd.Number)
+		}
+		if c.Failed {
+			outcome |= calledFailed
+		}
+		if c.Rejected {
+			outcome |= calledRejected
+		}
+		code := bytes.Trim(c.Error, "-\r\n")
+		dst = append(binary.AppendUvarint(dst, number), outcome)
+		dst = append(binary.AppendUvarint(dst, uint64(len(code))), code...)
+	}
+	return topicCalled, dst
+}
+
+// hearCalled returns the listener of topicCalled.
+func hearCalled(srv *Server) peer.Listener {
+	return func(_ directory.Number, content []byte, _ func([]byte)) error {
+		calls := make([]saga.ScriptCall, 0, 8)
+		for len(content) > 0 {
+			number, n := binary.Uvarint(content)
+			if n <= 0 || n == len(content) {
+				return errCalled
+			}
+			outcome, rest := content[n], content[n+1:]
+			size, n := binary.Uvarint(rest)
+			if n <= 0 || size > uint64(len(rest)-n) {
+				return errCalled
+			}
+			code := rest[n : n+int(size)]
+			if bytes.ContainsAny(code, "\r\n") {
+				return errCalled
+			}
+			c := saga.ScriptCall{Cmd: srv.Table.Numbered(number), Failed: outcome&calledFailed != 0, Rejected: outcome&calledRejected != 0}
+			if size > 0 {
+				c.Error = append(append([]byte{'-'}, code...), "\r\n"...)
+			}
+			calls, content = append(calls, c), rest[n+int(size):]
+		}
+		countCalls(srv, calls)
+		return nil
+	}
+}
+
+// expect remembers the commands of a transaction that begins to run, for countFailed.
+func (t *transaction) expect(queue []saga.Queued) {
+	if t.running = t.running[:0]; cap(t.running) > keptQueue {
+		t.running = nil
+	}
+	for i := range queue {
+		t.running = append(t.running, queue[i].Cmd)
+	}
+}
+
+// countFailed counts the commands of the last transaction whose part of its reply is an error, and returns how many.
+func (t *transaction) countFailed(exec []byte) (failed uint64) {
+	if !bytes.Contains(exec, []byte("\r\n-")) {
+		return 0
+	}
+	v, rest := reply.Parse(exec)
+	if v.Kind != '*' || v.Len != len(t.running) {
+		return 0
+	}
+	for _, info := range t.running {
+		if rest[0] == '-' {
+			t.s.w.calls.of(info).failed++
+			failed++
+		}
+		rest = skipValue(rest)
+	}
+	return failed
+}
+
+// isExec tells whether info is the saga of a transaction.
+func isExec(info *command.Info) bool { return info != nil && info.Name == saga.ExecName }

@@ -1,0 +1,62 @@
+package tracking
+
+import (
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/peer"
+)
+
+// Riders lets what another node is to be told ride with the replies to it. It implements peer.Riders.
+type Riders struct{ Tracker *Tracker }
+
+func (r Riders) node(number directory.Number) *node {
+	r.Tracker.mu.RLock()
+	defer r.Tracker.mu.RUnlock()
+	return r.Tracker.nodes[number]
+}
+
+// Board implements peer.Riders.
+func (r Riders) Board(to directory.Number) bool {
+	if r.Tracker.Keys.Load() == 0 && !r.Tracker.All.Load() {
+		return false
+	}
+	r.Tracker.boarded[to].Add(1)
+	return true
+}
+
+// Take implements peer.Riders.
+func (r Riders) Take(to directory.Number) (topic peer.Topic, records []byte) {
+	if n := r.node(to); n != nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if len(n.untold) > 0 && !n.answered {
+			records, n.untold = n.untold, nil
+		}
+	}
+	return topicCopies, records
+}
+
+// Alight implements peer.Riders: what has not ridden goes by itself.
+func (r Riders) Alight(to directory.Number) {
+	r.Tracker.boarded[to].Add(-1)
+	if n := r.node(to); n != nil {
+		n.mu.Lock()
+		left := len(n.untold) > 0
+		n.mu.Unlock()
+		if left {
+			n.start(r.Tracker)
+		}
+	}
+}
+
+// Dropped implements peer.Riders.
+func (r Riders) Dropped(to directory.Number) {
+	if n := r.node(to); n != nil {
+		n.mu.Lock()
+		n.lost = true
+		n.mu.Unlock()
+		n.start(r.Tracker)
+	}
+}
+
+// Missed implements peer.Riders.
+func (r Riders) Missed(directory.Number) { r.Tracker.forgetHere(false) }
