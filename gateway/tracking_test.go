@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -58,6 +59,12 @@ func TestTracking(t *testing.T) {
 			w.do("EVAL \"return redis.call('get',KEYS[2])\" 2 {a}1 {a}2", "_")
 			expect(t, other, "OK", "SET", "{a}1", 1)
 			w.expect("invalidate {a}1")
+			k := append(keysOn(nodes, 2), "one", "more")
+			w.do(fmt.Sprint("EVAL \"return redis.call('set',KEYS[1],1)\" 2 ", k[1], " ", k[2]), "+OK") // has read nothing
+			expect(t, other, "OK", "MSET", k[1], 2, k[2], 2)
+			w.do(fmt.Sprint("EVAL \"return redis.call('get',KEYS[1])\" 2 ", k[1], " ", k[2]), "2")
+			expect(t, other, "OK", "SET", k[2], 3)
+			w.expect("invalidate " + k[2])
 			expect(t, other, "OK", "FLUSHALL")
 			w.expect("invalidate _")
 			w.do("CLIENT TRACKING OFF", "+OK")
@@ -288,8 +295,8 @@ func TestTrackingKeepsTheOrder(t *testing.T) {
 		}
 		expect(t, clients[0], "OK", "MSET", k[0], 1, k[1], 1, k[2], 1)
 		for told := 0; told < len(k); {
-			keys := len(strings.Fields(wide.one())) - 1
-			if told += keys; keys == len(k) {
+			keys := strings.Fields(wide.one())[1:]
+			if told += len(keys); slices.Equal(keys, k) {
 				together++
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -166,4 +167,27 @@ func TestWaitCountsRedisReplica(t *testing.T) {
 	if now := infoField(t, replica, "master_replid"); now != id {
 		t.Errorf("the replica follows the stream %s, not %s", now, id)
 	}
+}
+
+// TestRedisCliAsReplica: redis-cli --replica asks for no keys, and prints the changes.
+func TestRedisCliAsReplica(t *testing.T) {
+	t.Parallel()
+	startRedis(t) // which comes with redis-cli, or the test is skipped
+	n := startCluster(t, 1).nodes[0]
+	file, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	cli := exec.CommandContext(t.Context(), "redis-cli", "-u", "redis://"+n.addr(), "--replica")
+	cli.Stdout, cli.Stderr = file, file
+	if err := cli.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cli.Wait() }) // it is killed
+	patiently(t, "a change", func() bool {
+		n.order("SET", "k", "v")
+		out, _ := os.ReadFile(file.Name())
+		return strings.Contains(strings.ToLower(string(out)), `"set","k","v"`)
+	})
 }

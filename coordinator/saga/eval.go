@@ -238,11 +238,12 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	from := len(w.Buf)
 	c.t.Run(info, args)
 	c.note(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.shown(args)}, w.Buf[from:])
-	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || c.t.exec.hurried()) {
+	r, byMessages := c.t.exec.(*run)
+	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !byMessages) {
 		c.read, c.t.scripted, c.t.unheard = true, false, false
 		c.t.remember(c.t.script.req.Keys)
 	}
-	if r, ok := c.t.exec.(*run); ok {
+	if byMessages {
 		r.hear(info, w.Buf[from:])
 	}
 }

@@ -168,7 +168,7 @@ func (s *Step) beside(t *Tx) bool {
 
 // suits tells whether a step can run in a workspace that has its key.
 func (s *Step) suits(t *Tx) bool {
-	return s.beside(t) && t.env.inWorkspace[s.Cmd.ID] &&
+	return s.beside(t) && t.env.inWorkspace[s.Cmd.ID] && !t.remembers(s) &&
 		!command.NamesTime(s.Cmd.Args, s.Args) // else the key may expire between the workspace's time and the shard's
 }
 

@@ -66,7 +66,6 @@ const noStream = "?"
 const (
 	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported: `troupe import switch` makes the cluster the master"
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
-	errFiltered reply.Error = "ERR Filtered replication requires rdb-only"
 )
 
 func of(s *session.Session) *Exporter { return s.Server.Replicas.(*Exporter) }
@@ -86,8 +85,6 @@ func psync(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errFailover)
 	case master != nil && master.StateAt(s.Server) != session.MasterUp:
 		r.Out.Error(errNoMaster)
-	case link.NoKeys && !link.RDBOnly:
-		r.Out.Error(errFiltered)
 	default:
 		to, resumes := of(s).admit(s, acks, id, next-1)
 		switch {

@@ -160,7 +160,7 @@ func (r *replica) await(result <-chan error) error {
 func (r *replica) writeSnapshot(file io.Writer) error {
 	srv := r.x.srv
 	w := dump.NewWriter(file, r.x.version, srv.Config.Value("rdbcompression") == "yes")
-	if r.link.NoKeys {
+	if r.link.NoKeys && r.stream == nil {
 		w.Libraries(srv.Env.Scripts.Functions().Codes())
 		return w.Close()
 	}
@@ -174,6 +174,9 @@ func (r *replica) writeSnapshot(file io.Writer) error {
 		from.end()
 	} else {
 		r.x.spawn(func() { r.x.run(r.stream, from, functions.Version) })
+	}
+	if r.link.NoKeys { // as redis-cli --replica asks: it wants only the changes from the snapshot's moment on
+		return w.Close()
 	}
 	for i := range srv.Env.Shards {
 		if err := keys.With(r.ctx, i, func(ks *keyspace.Keyspace) error { return w.Add(r.ctx, ks) }); err != nil {

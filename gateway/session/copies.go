@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -29,9 +31,25 @@ type Copies interface {
 	Follow(d *directory.Directory)
 	// Tick is to be called a few times a second.
 	Tick()
-	// SagaBegins and SagaEnds enclose a saga that this node coordinates: clients that follow prefixes hear of its changes together.
-	SagaBegins()
-	SagaEnds()
+	// Tracked tells whether any client of this node keeps copies.
+	Tracked() bool
+	// Batch makes them hear of the changes of these keys together, in this order, when tell is called or after a short time. tell
+	// is nil if that is not possible.
+	Batch(keys []string) (tell func())
+}
+
+// batchCopies begins a batch of the keys of a call that may write, or returns nil.
+func batchCopies(w *worker, call *saga.Call) (tell func()) {
+	if c := w.srv.Copies; c == nil || !c.Tracked() || call.Cmd.Flags&command.ReadOnly != 0 {
+		return nil
+	}
+	var keys []string
+	for _, q := range append([]saga.Queued{{Cmd: call.Cmd, Args: call.Args}}, call.Queue...) {
+		for _, k := range w.keysOf(q.Cmd, q.Args) {
+			keys = append(keys, string(q.Args[k.Pos]))
+		}
+	}
+	return w.srv.Copies.Batch(keys)
 }
 
 // leave ends what other parts of the node do for a session by its wish.

@@ -49,9 +49,7 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	if w.grouper == nil {
 		w.grouper = w.srv.Sagas.NewGrouper()
 	}
-	if c := w.srv.Copies; c != nil && call.Cmd.Flags&command.ReadOnly == 0 {
-		c.SagaBegins()
-	}
+	f.s.Replies.find(ticket).tell = batchCopies(w, call)
 	if w.grouper.Add((*driver)(f), ticket, call) {
 		return
 	}
@@ -93,9 +91,6 @@ func (d *driver) Post(f func()) { d.s.Conn.PostLoop(f) }
 // Done implements coordinator.Driver.
 func (d *driver) Done(ticket uint64, out []byte) {
 	d.s.w.driving--
-	if c := d.s.Server.Copies; c != nil {
-		c.SagaEnds()
-	}
 	d.s.Conn.Await()
 	(*inflight)(d).finished(ticket, out)
 }

@@ -51,7 +51,10 @@ func (f *inflight) finished(ticket uint64, out []byte) {
 	}
 	f.returned(a)
 	s.router.answered(a.timing)
-	a.timing = nil
+	if a.tell != nil {
+		a.tell()
+	}
+	a.timing, a.tell = nil, nil
 	if len(out) > 0 && out[0] == '-' {
 		s.w.erred(a.info, out, 1)
 	} else if isExec(a.info) {

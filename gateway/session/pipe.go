@@ -32,6 +32,7 @@ type awaited struct {
 	sent     bool      // the command was sent to its shard
 	deadline time.Time // for finding the shard, if it was not where the directory said
 	timing   *timing   // nil: it is not timed
+	tell     func()    // ends its batch, see Copies.Batch; nil: it has none
 }
 
 // Bounds of one connection's pipe.

@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -102,7 +103,7 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 			l.idle(t)
 		}
 		for _, list := range memory.lists {
-			if slices.ContainsFunc(list[:cap(list)], func(a awaited) bool { return a != awaited{} }) {
+			if slices.ContainsFunc(list[:cap(list)], func(a awaited) bool { return !reflect.ValueOf(a).IsZero() }) {
 				t.Errorf("what is kept of a pipe has something of it: %v", list[:cap(list)])
 			}
 		}

@@ -1,6 +1,8 @@
 package tracking
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -8,59 +10,111 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// A batch is sent after batchPatience at the latest, and has at most maxBatch changes.
+// A batch is told after batchPatience at the latest. Sagas have none while maxBatched keys are in batches.
 const (
 	batchPatience = 20 * time.Millisecond
-	maxBatch      = 1024
+	maxBatched    = 1024
 )
 
-// batch collects changes for clients that follow prefixes while this node coordinates a saga. Its changes come from several
-// nodes, and Redis tells those of one command in one message. Any saga that ends sends the batch, so it is short under load.
+// batches collect the changes of the sagas that this node coordinates. They come from several nodes, and Redis tells those of one
+// command in its order, and in one message to who follows prefixes.
+type batches struct {
+	mu   sync.Mutex
+	of   map[string]place // by key
+	some atomic.Bool      // of is not empty
+}
+
+// batch is the changes of one saga's keys, whoever has made them.
 type batch struct {
-	tracker *Tracker
-	wanted  atomic.Bool // there are such clients
-	open    atomic.Bool // changed with mu held
-
-	mu      sync.Mutex
-	changes []engine.Change
-	timer   *time.Timer
+	keys    []string
+	changes []placed
 }
 
-// SagaBegins implements session.Copies.
-func (b *batch) SagaBegins() {
-	if !b.wanted.Load() || b.open.Load() {
-		return
+// place is where a key stands in a batch.
+type place struct {
+	batch *batch
+	at    int
+}
+
+// placed is a change, the index of its key, and whether it is for clients that follow prefixes or for its readers.
+type placed struct {
+	engine.Change
+	at   int
+	wide bool
+}
+
+// Tracked implements session.Copies.
+func (t *Tracker) Tracked() bool { return t.tracked.Load() }
+
+// Batch implements session.Copies.
+func (t *Tracker) Batch(keys []string) (tell func()) {
+	b := t.batches.open(keys)
+	if b == nil {
+		return nil
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.open.Swap(true) {
-		b.timer = time.AfterFunc(batchPatience, b.SagaEnds)
+	once := sync.OnceFunc(func() {
+		changes, wide := t.batches.close(b)
+		t.tellClients(changes, wide)
+	})
+	timer := time.AfterFunc(batchPatience, once)
+	return func() {
+		timer.Stop()
+		once()
 	}
 }
 
-// keep takes changes; false: they are to be told at once.
-func (b *batch) keep(changes []engine.Change) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.open.Load() || len(b.changes)+len(changes) > maxBatch {
-		return false
+// open begins a batch, of the keys that are in no other one; nil: there is no room.
+func (s *batches) open(keys []string) *batch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.of)+len(keys) > maxBatched {
+		return nil
 	}
-	b.changes = append(b.changes, changes...)
-	return true
+	if s.of == nil {
+		s.of = map[string]place{}
+	}
+	b := &batch{}
+	for _, key := range keys {
+		if _, taken := s.of[key]; !taken {
+			s.of[key], b.keys = place{b, len(b.keys)}, append(b.keys, key)
+		}
+	}
+	s.some.Store(len(s.of) > 0)
+	return b
 }
 
-// SagaEnds implements session.Copies.
-func (b *batch) SagaEnds() {
-	if !b.open.Load() {
-		return
+// keep takes the changes of keys that are in batches, and returns the others.
+func (s *batches) keep(changes []engine.Change, wide bool) (others []engine.Change) {
+	if !s.some.Load() {
+		return changes
 	}
-	b.mu.Lock()
-	changes := b.changes
-	b.changes = nil
-	b.open.Store(false)
-	b.timer.Stop()
-	b.mu.Unlock()
-	b.tracker.mu.RLock()
-	defer b.tracker.mu.RUnlock()
-	b.tracker.broadcast(changes)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range changes {
+		if p, ok := s.of[string(c.Key)]; ok && len(p.batch.changes) < 2*maxBatched {
+			p.batch.changes = append(p.batch.changes, placed{c, p.at, wide})
+		} else {
+			others = append(others, c)
+		}
+	}
+	return others
+}
+
+// close ends a batch and returns its changes in the order of its keys.
+func (s *batches) close(b *batch) (changes, wide []engine.Change) {
+	s.mu.Lock()
+	for _, key := range b.keys {
+		delete(s.of, key)
+	}
+	s.some.Store(len(s.of) > 0)
+	s.mu.Unlock()
+	slices.SortStableFunc(b.changes, func(a, b placed) int { return cmp.Compare(a.at, b.at) })
+	for _, c := range b.changes {
+		if c.wide {
+			wide = append(wide, c.Change)
+		} else {
+			changes = append(changes, c.Change)
+		}
+	}
+	return changes, wide
 }

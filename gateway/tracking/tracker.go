@@ -26,7 +26,9 @@ type Tracker struct {
 	nodes   map[directory.Number]*node // the others
 	version uint64                     // grows with the prefixes of wide
 	waits   []*wait
-	batch
+
+	tracked atomic.Bool // clients is not empty
+	batches batches
 
 	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
 	boarded [directory.MaxMembers + 1]atomic.Int32
@@ -38,7 +40,7 @@ func New() *Tracker {
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		nodes: map[directory.Number]*node{},
 	}
-	t.Tell, t.batch.tracker = t.tell, t
+	t.Tell = t.tell
 	return t
 }
 
@@ -79,6 +81,7 @@ func (t *Tracker) follow(s *session.Session, mode *session.Tracking) {
 	} else {
 		t.clients[s], t.byID[s.ID] = mode, s
 	}
+	t.tracked.Store(len(t.clients) > 0)
 	wide, is := was != nil && was.Broadcast, mode != nil && mode.Broadcast
 	if wide && !is {
 		t.wide = slices.DeleteFunc(t.wide, func(o *session.Session) bool { return o == s })
@@ -86,7 +89,6 @@ func (t *Tracker) follow(s *session.Session, mode *session.Tracking) {
 		t.wide = append(t.wide, s)
 	}
 	if wide || is {
-		t.batch.wanted.Store(len(t.wide) > 0)
 		t.version++
 	}
 }
@@ -208,7 +210,12 @@ func (t *Tracker) tell(changes []engine.Change) {
 }
 
 // here tells clients of this node of changes of keys that they have read, or whose prefix they follow.
+// Changes of the keys of its sagas wait for these to end.
 func (t *Tracker) here(changes, wide []engine.Change) {
+	t.tellClients(t.batches.keep(changes, false), t.batches.keep(wide, true))
+}
+
+func (t *Tracker) tellClients(changes, wide []engine.Change) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for i := range changes {
@@ -220,9 +227,7 @@ func (t *Tracker) here(changes, wide []engine.Change) {
 			}
 		}
 	}
-	if len(t.wide) > 0 && !t.batch.keep(wide) {
-		t.broadcast(wide)
-	}
+	t.broadcast(wide)
 }
 
 // broadcast tells the clients that follow prefixes, each in one message for each of its prefixes.
