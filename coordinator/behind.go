@@ -1,33 +1,55 @@
 package coordinator
 
-import "github.com/troupedb/troupe/coordinator/saga"
+import (
+	"hash/maphash"
+	"slices"
 
-// The calls of a client's pipeline that use the same keys must run in their order. So each waits until the one before
-// it has its reply, but for calls with the same words: those run in one group, one after the other.
+	"github.com/troupedb/troupe/coordinator/saga"
+)
+
+// The calls of a client's pipeline that may use the same keys must run in their order. So each waits until the one before
+// it has its reply, but for calls with the same words and for scripts: those run in one group, one after the other.
 
 // Follows tells whether a call can join the group that has the client's last one, behind it. If so, and the client's other
 // calls under way use none of its keys, Join must be called for it before anything else happens on the loop.
 func (g *Grouper) Follows(d Driver, call *saga.Call) bool {
-	c := g.kinds[repeats].next
-	if c == nil || !g.n.env.Repeats(call) || !c.fits(repeats, call) {
+	k := g.inOrder(call)
+	if k == ungrouped {
 		return false
 	}
-	for i := range c.members {
-		if c.members[i].driver == d {
-			return true
-		}
-	}
-	return false
+	c := g.kinds[k].next
+	return c != nil && c.fits(k, call) && slices.ContainsFunc(c.members, func(m member) bool { return m.driver == d })
 }
 
 // Join is Add for a call that Follows.
 func (g *Grouper) Join(d Driver, ticket uint64, call *saga.Call) {
-	c := g.kinds[repeats].next
-	c.members = append(c.members, member{d, ticket})
-	c.join(call)
+	k := g.inOrder(call)
+	g.kinds[k].next.join(k, member{d, ticket}, call)
 }
 
-// inTurn drives the calls of a group that has fallen apart one after the other.
+// inOrder returns the kind of groups in which the call may run behind others.
+func (g *Grouper) inOrder(call *saga.Call) kind {
+	switch env := g.n.env; {
+	case size(call) > maxGroupCall:
+	case env.Repeats(call):
+		return repeats
+	case env.ScriptKeys(call) > 0 && *g.unfit.of(call) == 0:
+		return scripts
+	}
+	return ungrouped
+}
+
+// unfit has, by the hash of a script, how many of its calls are to run by themselves, as one has ended a group.
+type unfit [256]uint16
+
+// unfitFor is how many those are. So groups that come to nothing cost a script that never fits a few percent.
+const unfitFor = 4096
+
+func (u *unfit) of(call *saga.Call) *uint16 {
+	return &u[uint8(maphash.Bytes(groupSeed, call.Args[1]))]
+}
+
+// inTurn drives one client's calls of a group that has fallen apart one after the other.
 type inTurn struct {
 	Driver
 	c *instance
@@ -37,12 +59,12 @@ type inTurn struct {
 // Done implements Driver.
 func (t *inTurn) Done(ticket uint64, out []byte) {
 	t.Driver.Done(ticket, out)
-	if t.i+1 < len(t.c.members) {
-		driveInTurn(t.c, t.i+1)
+	if n := slices.IndexFunc(t.c.members[t.i+1:], func(m member) bool { return m.driver == t.Driver }); n >= 0 {
+		driveInTurn(t.c, t.i+1+n)
 	}
 }
 
-// driveInTurn makes the calls of a group run by themselves, from the i-th on.
+// driveInTurn makes a client's calls of a group run by themselves, from the group's i-th on.
 func driveInTurn(c *instance, i int) {
 	m, call := c.members[i], &c.calls.Calls[i]
 	m.driver.Post(func() { c.n.Drive(&inTurn{m.driver, c, i}, m.ticket, call, m.driver.Post) })

@@ -149,6 +149,9 @@ func (c *instance) Hurries() bool { return c.driver != nil }
 // Leave implements saga.Leaver: it starts the call anew, with an actor. Calls of a group first run by themselves.
 func (c *instance) Leave() {
 	if c.of != nil {
+		if calls := c.calls.Calls; c.of == &c.g.kinds[scripts] {
+			*c.g.unfit.of(&calls[min(len(c.calls.Ends), len(calls)-1)]) = unfitFor
+		}
 		scatter(c)
 		return
 	}

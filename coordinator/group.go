@@ -18,6 +18,7 @@ type Grouper struct {
 	n     *Coordinators
 	kinds [kinds]groups
 	last  uint64 // the hash of the last call of a command that can be repeated
+	unfit unfit
 	spare []*instance
 }
 
@@ -30,6 +31,7 @@ const (
 	looks                 // of calls with programs that only read
 	changes               // of others with programs, none of which uses a key that another one writes
 	repeats               // of calls with the same words
+	scripts               // of scripts that need only the keys that they declare
 	kinds                 // how many there are
 	ungrouped = kinds
 )
@@ -48,6 +50,10 @@ const (
 	maxGroup      = 64
 	maxGroupBytes = 256 << 10
 	maxGroupCall  = 16 << 10
+	// A group of scripts takes no further one once it has maxScriptKeys keys, or maxScriptBytes bytes of words: their
+	// writes must fit into one workspace.
+	maxScriptKeys  = 256
+	maxScriptBytes = saga.MaxWorkspaceBytes / 2
 	// maxRunning is how many groups of a kind a loop has under way while the next one
 	// collects.
 	maxRunning = 2
@@ -65,12 +71,13 @@ type member struct {
 
 // group is the part of an instance for a group of calls.
 type group struct {
-	of      *groups // nil: the saga is one call's
-	g       *Grouper
-	members []member
-	calls   saga.Group
-	keys    usedKeys // of changes
-	stuck   bool     // it waits at locks, and does not count as running
+	of       *groups // nil: the saga is one call's
+	g        *Grouper
+	members  []member
+	calls    saga.Group
+	keys     usedKeys // of changes
+	declared int      // keys of scripts
+	stuck    bool     // it waits at locks, and does not count as running
 }
 
 // NewGrouper returns the grouper of an event loop.
@@ -92,11 +99,7 @@ func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	if of.next == nil {
 		of.next = g.collect(k, call)
 	}
-	c := of.next
-	c.members = append(c.members, member{d, ticket})
-	if c.join(call); k == changes {
-		c.keys = c.keys.add(call)
-	}
+	of.next.join(k, member{d, ticket}, call)
 	return true
 }
 
@@ -110,6 +113,8 @@ func (g *Grouper) collect(k kind, call *saga.Call) *instance {
 		c.calls.RunAbreast()
 	case repeats:
 		c.calls.Repeat(g.n.env, &c.own)
+	case scripts:
+		c.calls.RunScripts(g.n.env, &c.own)
 	}
 	c.call = &c.own
 	return c
@@ -122,6 +127,16 @@ func (g *Grouper) kind(call *saga.Call) kind {
 			return reads
 		}
 		return writes
+	}
+	if g.n.env.ScriptKeys(call) > 0 {
+		if left := g.unfit.of(call); *left > 0 {
+			*left--
+			return ungrouped
+		}
+		if g.n.env.Monitored.Load() { // which would show a script twice if its group fell apart
+			return ungrouped
+		}
+		return scripts
 	}
 	if g.n.env.Repeats(call) {
 		h := hashOf(call)
@@ -195,6 +210,8 @@ func (c *instance) fits(k kind, call *saga.Call) bool {
 		return c.keys.admits(call)
 	case k == repeats:
 		return c.repeats(call)
+	case k == scripts:
+		return c.declared < maxScriptKeys && c.words.Size() < maxScriptBytes
 	}
 	return true
 }
@@ -225,8 +242,14 @@ func (n *Coordinators) whole() bool {
 	return true
 }
 
-// join adds a copy of the call to the group.
-func (c *instance) join(call *saga.Call) {
+// join adds a copy of the call to a group of this kind.
+func (c *instance) join(k kind, m member, call *saga.Call) {
+	switch c.members = append(c.members, m); k {
+	case changes:
+		c.keys = c.keys.add(call)
+	case scripts:
+		c.declared += c.n.env.ScriptKeys(call)
+	}
 	n := len(c.calls.Calls)
 	if n < cap(c.calls.Calls) {
 		c.calls.Calls = c.calls.Calls[:n+1] // with the memory of an earlier call's queue
@@ -303,7 +326,7 @@ func (c *instance) notice() {
 
 // hand gives each member its reply.
 func (c *instance) hand(out []byte) {
-	if saga.Failed(out) || reply.Is(out, errUnknown) {
+	if c.coordinator.Failed() || reply.Is(out, errUnknown) {
 		c.apart(out)
 		return
 	}
@@ -335,13 +358,15 @@ func (c *instance) apart(out []byte) {
 
 // scatter makes each call of a group run by itself.
 func scatter(c *instance) {
-	if c.of == &c.g.kinds[repeats] { // some may be one client's
-		keep(c)
-		driveInTurn(c, 0)
-		return
-	}
-	for i := range c.members {
-		drive(c, i)
+	inOrder := c.of == &c.g.kinds[repeats] || c.of == &c.g.kinds[scripts]
+	for i, m := range c.members {
+		switch {
+		case !inOrder:
+			drive(c, i)
+		case !slices.ContainsFunc(c.members[:i], func(before member) bool { return before.driver == m.driver }):
+			keep(c)
+			driveInTurn(c, i)
+		}
 	}
 }
 

@@ -142,7 +142,7 @@ func (c *Coordinator) fail(why reply.Error) {
 	if c.answered {
 		return
 	}
-	c.answered = true
+	c.answered, c.failed = true, true
 	out := reply.Writer{Proto: c.run.out.Proto}
 	out.Error(why)
 	c.port.Reply(&out, nil)
@@ -194,7 +194,7 @@ func (c *Coordinator) aborted() {
 	case c.failure != "":
 		c.fail(c.failure)
 		c.phase = ended
-	case c.run.long:
+	case c.run.long, c.run.misled && c.call.Group != nil:
 		c.phase = ended
 		c.leaver.Leave()
 	case c.told: // the client waits already, and perhaps not any more

@@ -84,6 +84,7 @@ type found struct {
 	confirmed bool   // all locks were there a moment ago
 	refused   bool   // a participant on another node will never prepare it
 	kept      bool   // all are to remember that it was committed, as one is down
+	failed    bool   // the reply is the coordinator's error, not the program's
 	inDoubt   bool   // the participants decide how it ends
 	ending    bool   // its era counts it
 	era       uint32 // in which it began to end
@@ -91,6 +92,9 @@ type found struct {
 
 // InDoubt tells that the participants decide how the saga ends, whose coordinator has Ended.
 func (f *found) InDoubt() bool { return f.inDoubt }
+
+// Failed tells that the reply says why the saga has failed, and is not the program's.
+func (f *found) Failed() bool { return f.failed }
 
 // phase is what the participants' next answers are for.
 type phase uint8

@@ -33,6 +33,7 @@ type run struct {
 // copying is what a run has of copies of keys, see workspace.
 type copying struct {
 	copies    bool // the program may have a workspace: it is a script
+	confined  bool // it is a group of scripts that have their keys: it stops if it wants anything more
 	workspace *workspace
 	heard     heard
 	check     *reply.Writer // tells how many of the final steps are to fail; nil: it does not matter
@@ -135,6 +136,9 @@ func (r *run) stop() {
 
 // want waits until the coordinator has provided what r wants.
 func (r *run) want() {
+	if r.confined {
+		panic(escalate{})
+	}
 	if !r.yield(struct{}{}) {
 		panic(abandoned{})
 	}
@@ -154,7 +158,7 @@ func (r *run) held(*Tx) []*shard.Handle { return nil }
 // local implements executor.
 func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
 	if t.scripted && cmd.Flags&command.Sessionless != 0 {
-		r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
+		t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 		return
 	}
 	r.ask = func() { r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t) }

@@ -14,9 +14,6 @@ const (
 	ErrUnknown reply.Error = "UNKNOWN The node that has the key went down; it is unknown whether the command was carried out"
 )
 
-// Failed tells whether a reply says that the call has failed as a whole.
-func Failed(out []byte) bool { return Undone(out) || reply.Is(out, ErrUnknown) }
-
 // Undone tells whether a reply says that the call has failed and nothing was done.
 func Undone(out []byte) bool {
 	return reply.Is(out, ErrDown) || reply.Is(out, ErrUndone) || reply.Is(out, ErrOlder)

@@ -11,7 +11,7 @@ import (
 // Group is a list of calls of several clients that one saga carries out, as if one after the other.
 // Its memory is used again.
 type Group struct {
-	Calls []Call // all of one kind: see Groupable, Abreast and Repeats
+	Calls []Call // all of one kind: see Groupable, Abreast, Repeats and ScriptKeys
 	// Ends has the end of each call's reply in the saga's reply, or Apart.
 	Ends []int
 
@@ -39,6 +39,7 @@ const (
 var groupCommands = []Command{
 	{Row: &groupRow, Plan: &Plan{Fits: planned, Steps: grouped, Reply: together}, Run: runAbreast},
 	{Row: &repeatRow, Run: repeated},
+	{Row: &scriptsRow, Run: runScripts, Workspace: true},
 }
 
 var repeatRow = command.Row{

@@ -6,26 +6,39 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // misled unwinds a script whose workspace gave other replies than the shards.
 type misled struct{}
 
-// fetch opens a workspace with the script's declared keys, unless there are none, or too many.
+// fetch opens a workspace with the declared keys of the script, or of all scripts of a group.
 func (r *run) fetch() {
-	t := &r.tx
-	keys, err := command.Keys(t.Cmd, t.Args, nil)
-	if err != nil || len(keys) == 0 || len(keys) > maxWorkspaceKeys {
-		return
+	calls := []Call{r.call}
+	if g := r.call.Group; g != nil {
+		calls = g.Calls
 	}
-	var names [][]byte
-	for _, k := range keys {
-		if name := t.Args[k.Pos]; !slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) }) {
-			names = append(names, name)
+	var names keyNames
+	for i := range calls {
+		for _, name := range declaredKeys(&calls[i]) {
+			if !names.has(name) {
+				names.add(name)
+			}
 		}
 	}
-	r.bring(names)
+	if len(names.list) > 0 {
+		r.bring(names.list)
+	}
+}
+
+// declaredKeys returns the keys that a script declares, none if they are too many for a workspace.
+func declaredKeys(script *Call) [][]byte {
+	n, ok := num.ParseInt(script.Args[2])
+	if rest := script.Args[3:]; ok && n >= 0 && n <= int64(min(len(rest), maxWorkspaceKeys)) {
+		return rest[:n]
+	}
+	return nil
 }
 
 // bring copies these keys, which the workspace does not have, into it. Those stay apart whose values

@@ -34,7 +34,7 @@ func (f *inflight) drive(call *saga.Call) bool {
 			f.keys.add(call.Args[k.Pos])
 		}
 	default:
-		f.s.Replies.hold() // its keys are not known here, so no later command may run before it has ended
+		f.anywhere = true
 	}
 	if f.delegate(call, ticket) {
 		return true

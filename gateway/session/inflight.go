@@ -20,6 +20,8 @@ type inflight struct {
 	keys  keySet // of all commands since none was in flight
 	sagas int    // how many of those were sagas
 	looks int    // how many of those were about all keys: DBSIZE and SCAN
+	// anywhere tells that they may use any key: only scripts that join the same group may begin before they have ended.
+	anywhere bool
 
 	sent int // how many were sent to their shards, without those in retries
 
@@ -66,7 +68,7 @@ func (f *inflight) finished(ticket uint64, out []byte) {
 	if r.len() == 0 {
 		s.w.waiting--
 		r.memory.giveKeySet(f.keys)
-		f.dir, f.keys, f.sagas, f.looks, f.retries = nil, keySet{}, 0, 0, nil
+		f.dir, f.keys, f.sagas, f.looks, f.anywhere, f.retries = nil, keySet{}, 0, 0, false, nil
 	}
 	if !r.emitting && (len(r.ready) > 0 || r.len() == 0) {
 		r.emitting = true
@@ -115,6 +117,10 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.any() ||
 		r.len() >= maxInFlight || r.early+len(r.behind.Buf) >= maxEarly || f.dir != s.Server.Env.Where.Load() {
 		return false
+	}
+	if f.anywhere {
+		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: clientOf(s)}
+		return s.Server.Env.ScriptKeys(&call) > 0 && follows(f, &call) && (info.Flags&command.BySHA == 0 || s.Server.KnowsScript(args[1]))
 	}
 	if f.looks > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
 		return f.looks == r.len() && isLook(f, info, args)

@@ -38,7 +38,7 @@ func scriptBodyHere(srv *Server, args [][]byte, w *reply.Writer) {
 // true if the command waits for them, and will be run again. queue is EXEC's.
 func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
 	s := r.s
-	if r.fetched || queue == nil && cmd.Flags&command.BySHA == 0 {
+	if r.fetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 { // behind others it was known a moment ago
 		return false
 	}
 	var missing map[string]bool

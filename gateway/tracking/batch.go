@@ -19,6 +19,9 @@ const (
 // batches collect the changes of the sagas that this node coordinates. They come from several nodes, and Redis tells those of one
 // command in its order, and in one message to who follows prefixes.
 type batches struct {
+	tracked atomic.Bool // the node has clients that keep copies
+	flush   func(changes, wide []engine.Change)
+
 	mu   sync.Mutex
 	of   map[string]place // by key
 	some atomic.Bool      // of is not empty
@@ -44,18 +47,15 @@ type placed struct {
 }
 
 // Tracked implements session.Copies.
-func (t *Tracker) Tracked() bool { return t.tracked.Load() }
+func (s *batches) Tracked() bool { return s.tracked.Load() }
 
 // Batch implements session.Copies.
-func (t *Tracker) Batch(keys []string) (tell func()) {
-	b := t.batches.open(keys)
+func (s *batches) Batch(keys []string) (tell func()) {
+	b := s.open(keys)
 	if b == nil {
 		return nil
 	}
-	once := sync.OnceFunc(func() {
-		changes, wide := t.batches.close(b)
-		t.tellClients(changes, wide)
-	})
+	once := sync.OnceFunc(func() { s.flush(s.close(b)) })
 	timer := time.AfterFunc(batchPatience, once)
 	return func() {
 		timer.Stop()

@@ -201,12 +201,12 @@ func (n *node) knows(by *peer.Net) uint64 {
 	return n.told
 }
 
-// take tells this node's clients what has changed at another node.
-func (t *Tracker) take(in *message) {
-	if in.forget {
+// tell tells this node's clients what has changed at another node.
+func (m *message) tell(t *Tracker) {
+	if m.forget {
 		t.forgetHere(false)
 	}
-	t.here(in.changes, in.wide)
+	t.here(m.changes, m.wide)
 }
 
 // receive takes what another node tells.
@@ -216,7 +216,7 @@ func (t *Tracker) receive(from directory.Number, content []byte, answer func([]b
 		return errMalformed
 	}
 	if answer == nil { // a rider
-		t.take(&in)
+		in.tell(t)
 		return nil
 	}
 	t.mu.RLock()
@@ -226,7 +226,7 @@ func (t *Tracker) receive(from directory.Number, content []byte, answer func([]b
 		answer([]byte{answerAgain})
 		return nil
 	}
-	t.take(&in)
+	in.tell(t)
 	gone := t.redirected(in.redirected)
 	if !in.follows {
 		answer(gone)

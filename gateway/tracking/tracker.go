@@ -27,8 +27,7 @@ type Tracker struct {
 	version uint64                     // grows with the prefixes of wide
 	waits   []*wait
 
-	tracked atomic.Bool // clients is not empty
-	batches batches
+	batches
 
 	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
 	boarded [directory.MaxMembers + 1]atomic.Int32
@@ -40,7 +39,7 @@ func New() *Tracker {
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		nodes: map[directory.Number]*node{},
 	}
-	t.Tell = t.tell
+	t.Tell, t.flush = t.tell, t.tellClients
 	return t
 }
 

@@ -71,7 +71,7 @@ func start(what, addr, dir, path string, args ...string) (*program, error) {
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "TROUPE_") {
+		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "TROUPE_") || name == "TROUPE_COPIES" || name == "TROUPE_SHARDS" {
 			kept = append(kept, v)
 		}
 	}
