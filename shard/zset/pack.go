@@ -14,9 +14,22 @@ import (
 // point, and an exponent with a sign and three digits.
 const maxScoreText = 24
 
-func packNext(p listpack.Pack, off int) int { return p.Next(p.Next(off)) }
+func packNext(p listpack.Pack, off int) int { return p.Next(off + listpack.SizeAt(p[off:])) }
 
-func packScore(p listpack.Pack, off int) float64 { return scoreOf(p.Get(p.Next(off))) }
+func packScore(p listpack.Pack, off int) float64 {
+	return scoreOf(p.Get(off + listpack.SizeAt(p[off:])))
+}
+
+// packStep is packScore and packNext in one, for walks. next is p.End() after the last element.
+func packStep(p listpack.Pack, off int) (score float64, next int) {
+	at := p[off+listpack.SizeAt(p[off:]):]
+	if v := listpack.ValueAt(at); v.IsInt() {
+		score = float64(v.Int)
+	} else {
+		score = scoreOf(v)
+	}
+	return score, len(p) - len(at) + listpack.SizeAt(at)
+}
 
 func scoreOf(v listpack.Value) float64 {
 	if v.IsInt() {
@@ -45,10 +58,13 @@ func packInsert(p listpack.Pack, member []byte, score float64, text []byte) list
 	if off == listpack.None || packCompare(p, p.Prev(p.Last()), score, member) < 0 {
 		return p.Append(member).Append(text) // rising insertion needs no search
 	}
-	for packCompare(p, off, score, member) < 0 {
-		off = packNext(p, off)
+	for {
+		s, next := packStep(p, off)
+		if s > score || s == score && packCompare(p, off, score, member) >= 0 {
+			return p.InsertBefore(off, member).InsertAfter(off, text)
+		}
+		off = next
 	}
-	return p.InsertBefore(off, member).InsertAfter(off, text)
 }
 
 // packCompare compares the element at off with another.

@@ -22,8 +22,9 @@ type ScoreAt struct {
 // Scores returns Scores for z, in the memory of list, which is empty.
 func (z *ZSet) Scores(list []ScoreAt) Scores {
 	if z.large == nil {
-		for off := z.pack.First(); off != listpack.None; off = packNext(z.pack, off) {
-			list = append(list, ScoreAt{packScore(z.pack, off), off})
+		for off := listpack.Start; off < z.pack.End(); {
+			score, next := packStep(z.pack, off)
+			list, off = append(list, ScoreAt{score, off}), next
 		}
 	}
 	return Scores{z, list}

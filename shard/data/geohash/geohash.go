@@ -58,8 +58,8 @@ type area struct{ south, north, west, east float64 }
 
 func (c cell) area() area {
 	lat, lon := gather(c.bits), gather(c.bits>>1)
-	n := float64(uint64(1) << c.steps)
-	at := func(i uint32, limit float64) float64 { return -limit + float64(float64(i)/n*(2*limit)) }
+	part := 1 / float64(uint64(1)<<c.steps) // exact, so to multiply by it is to divide
+	at := func(i uint32, limit float64) float64 { return -limit + float64(float64(i)*part*(2*limit)) }
 	return area{at(lat, MaxLatitude), at(lat+1, MaxLatitude), at(lon, MaxLongitude), at(lon+1, MaxLongitude)}
 }
 

@@ -1,6 +1,9 @@
 package hll
 
-import "slices"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // What one run of a sparse sketch can say.
 const (
@@ -68,16 +71,29 @@ var heads = func() (table [256]struct{ registers, long int16 }) {
 	return table
 }()
 
+// shortRuns returns how many registers eight runs of one byte each stand for, 0 if one of the bytes begins a run of two.
+func shortRuns(w uint64) int {
+	const each, pairs = 0x0101010101010101, 0x00ff00ff00ff00ff
+	values := w >> 7 & each
+	if w>>6&each&^values != 0 {
+		return 0
+	}
+	w &= 0x3f*each ^ 0x3c*values // the lengths less one: 6 bits of zeros, 2 of values
+	return 8 + int((w&pairs+w>>8&pairs)*0x0001000100010001>>48)
+}
+
 // skip returns where a run begins that is a little before the one with a register, or is the first, and its first register.
 // It adds up blocks of bytes without a branch, as no processor can predict the kinds of runs.
 func skip(h []byte, index int) (at, first int) {
 	const block = 8
 	at = headerSize
 	for next, sum := at, 0; next+block < len(h); {
-		n, second := 0, 0
-		for _, b := range h[next : next+block] {
-			n += int(b)&second | int(heads[b].registers)&^second
-			second = int(heads[b].long) &^ second
+		n, second := shortRuns(binary.LittleEndian.Uint64(h[next:])), 0
+		if n == 0 {
+			for _, b := range h[next : next+block] {
+				n += int(b)&second | int(heads[b].registers)&^second
+				second = int(heads[b].long) &^ second
+			}
 		}
 		if n += int(h[next+block]) & second; sum+n > index {
 			break
