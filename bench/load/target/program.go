@@ -67,7 +67,7 @@ func start(what, addr, dir, path string, args ...string) (*program, error) {
 
 // environment is this process's own without the variables that stand for flags
 // of troupe: what a server is told stands on its command line. But that it saves no
-// keys, older ones do not know.
+// keys, older ones do not know; and the numbers of copies and shards are what people compare.
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
