@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"runtime"
+	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/directory"
@@ -125,22 +128,48 @@ func topRows(engines []engine.Command, programs []saga.Command, locals []*comman
 	return top
 }
 
-// Tick makes every shard do some of its background work. A busy shard gets a message.
-func (n *Node) Tick(now int64) {
-	keys := int64(0)
-	for _, h := range n.Env.Shards {
-		tick := func(e *engine.Engine) { e.Tick(now) }
-		if h.Mailbox.TryAcquire() {
-			h.Mailbox.Invoke(shard.Func(tick))
-			h.Mailbox.Release()
-		} else {
-			h.Tell(shard.Func(tick))
+// Tick makes every shard do some of its background work, and those that have more go on in turns for up to budget. Each
+// turn takes about 100 µs, and clients get in between. A shard that is busy at first gets a message, too.
+func (n *Node) Tick(now int64, budget time.Duration) {
+	end, more := time.Now().Add(budget), false
+	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
+	// done makes a shard do a turn if it is free, and tells whether it has done all.
+	done := func(h *shard.Handle) (free, all bool) {
+		if !h.Mailbox.TryAcquire() {
+			return false, false
 		}
-		keys += h.Engine.Keys.Load()
+		defer h.Mailbox.Release()
+		return true, !h.Mailbox.Invoke(step) || !more
+	}
+	keys, behind := int64(0), []*shard.Handle(nil)
+	for _, h := range n.Env.Shards {
+		free, all := done(h)
+		if !free {
+			h.Tell(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
+		}
+		if keys += h.Engine.Keys.Load(); !all {
+			behind = append(behind, h)
+		}
+	}
+	for len(behind) > 0 && time.Now().Before(end) {
+		worked := false
+		behind = slices.DeleteFunc(behind, func(h *shard.Handle) bool {
+			free, all := done(h)
+			worked = worked || free
+			return all
+		})
+		if worked {
+			runtime.Gosched()
+		} else {
+			time.Sleep(busyPause)
+		}
 	}
 	n.Env.Cold.Store(keys >= n.coldKeys)
 	data.Tidy()
 }
+
+// busyPause is how long Tick waits when all shards are busy that may have more to do.
+const busyPause = time.Millisecond
 
 // Stop ends all actors.
 func (n *Node) Stop() {

@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/importer"
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/partner"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/session"
@@ -361,7 +362,7 @@ func (g *Gateway) tick(send func(beat)) {
 // beat is the n-th time that the node does what is due without being asked.
 func (g *Gateway) beat(at time.Time, n int) {
 	now := at.UnixMilli()
-	g.Node.Tick(now)
+	g.Node.Tick(now, tickEvery/4) // the share that Redis gives to expiry
 	g.sagas.Tick(now)
 	if g.Server.Fenced() {
 		g.sagas.Fence()
@@ -372,6 +373,7 @@ func (g *Gateway) beat(at time.Time, n int) {
 	g.Node.Env.Memory.Keep(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.partners; p != nil {
+		partner.Collect(p, tickEvery/4)
 		g.Node.Env.Memory.SetCopies(p.Tick())
 	}
 	if n%reapEvery == 0 {

@@ -75,6 +75,18 @@ func TestWaitsLongerWhereNothingIsGained(t *testing.T) {
 	}
 }
 
+func TestLooksAgainSoonAfterAJump(t *testing.T) {
+	p := policy{}
+	s := sample{now: time.Unix(1000, 0), heap: 20 * mb, live: 2 * mb}
+	p.step(&s)
+	s.cycles, s.live = 1, 14*mb
+	p.step(&s)
+	s.activity, s.now = 1, s.now.Add(quietAfterJump)
+	if _, collect := p.step(&s); !collect {
+		t.Error("what one command has left counts for long")
+	}
+}
+
 func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
 	inf := math.Inf(1)
 	for _, c := range []struct {

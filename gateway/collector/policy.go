@@ -23,6 +23,9 @@ const (
 	quietFor  = 10 * time.Second
 	quietMost = 30 * time.Second
 	worthPart = 16
+	// quietAfterJump stands for quietFor once what lives has doubled: that may have been of one large command, and counts
+	// towards maxmemory until the next collection.
+	quietAfterJump = time.Second
 	// priceFactor: such a collection comes no sooner than this many times as long
 	// after the last one as it took, so it uses at most a twentieth of the time.
 	priceFactor = 20
@@ -53,7 +56,8 @@ type policy struct {
 	at       time.Time // of the last collection, as far as seen
 	activity uint64    // at that time
 	price    time.Duration
-	quiet    time.Duration // how long to wait, at least quietFor
+	quiet    time.Duration // how long to wait
+	live     uint64        // what the last collection left
 	started  uint64        // bytes on the heap when a collection was started, 0: none is being judged
 	rest     rest
 	small    bool // the percentage stays at smallest
@@ -120,10 +124,13 @@ func (p *policy) step(s *sample) (percent int, collect bool) {
 
 // judge decides how long to wait next, by what the last collection left.
 func (p *policy) judge(live uint64) {
-	if p.started != 0 && live > p.started-p.started/worthPart {
-		p.quiet = min(2*p.quiet, quietMost)
-	} else {
+	switch {
+	case p.live > 0 && live >= 2*p.live+restLeast:
+		p.quiet = quietAfterJump
+	case p.started != 0 && live > p.started-p.started/worthPart:
+		p.quiet = min(max(2*p.quiet, quietFor), quietMost)
+	default:
 		p.quiet = quietFor
 	}
-	p.started = 0
+	p.started, p.live = 0, live
 }

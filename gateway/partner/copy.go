@@ -178,6 +178,15 @@ func (c *copied) work() {
 	c.idle.Broadcast()
 }
 
+// collect frees some of what the owner has deleted, unless the copy is in use, and tells whether there is more.
+func (c *copied) collect() (more bool) {
+	if !c.mu.TryLock() {
+		return false
+	}
+	defer c.mu.Unlock()
+	return !c.busy && !c.over && c.standby.Collect()
+}
+
 // goOn makes the copy of an earlier link this one's, as far as that had come.
 func (c *copied) goOn(before *copied) {
 	if !before.stop() {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -242,6 +243,16 @@ func (p *Partners) Tick() (used int64) {
 		p.backlog.trim(needed)
 	}
 	return used
+}
+
+// Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.
+func Collect(p *Partners, budget time.Duration) {
+	p.mu.Lock()
+	copies := slices.Collect(maps.Values(p.ours))
+	p.mu.Unlock()
+	for end := time.Now().Add(budget); len(copies) > 0 && time.Now().Before(end); runtime.Gosched() {
+		copies = slices.DeleteFunc(copies, func(c *copied) bool { return !c.collect() })
+	}
 }
 
 // take makes c the copy of a process's log, with all that an earlier link has brought; false: there are none any more.

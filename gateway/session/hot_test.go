@@ -57,7 +57,7 @@ func newClientOf(t testing.TB, coldKeys int) *client {
 	server := session.NewServer(node.Env, nil, session.Commands)
 	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})
 	c := &client{conn: &netloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
-	c.tick = func() { node.Tick(time.Now().UnixMilli()) }
+	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
 		t.Fatalf("refused: %s", c.conn.W.Buf)
 	}

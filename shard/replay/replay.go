@@ -220,6 +220,26 @@ func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
 	return true, err
 }
 
+// collectAtOnce is how many elements of each shard Collect frees. That takes about 100 µs.
+const collectAtOnce = 2000
+
+// Collect frees some of what was deleted, on the caller's goroutine, and tells whether there is more. Records do that too,
+// but a shard may get none for long. It does nothing while some are being carried out.
+func Collect(r *Replay) (more bool) {
+	if r.closed || !r.workers.idle() {
+		return false
+	}
+	for _, s := range r.shards { // the order has no effect
+		if d := s.data; d != nil {
+			d.KS.Collect(collectAtOnce)
+			d.KS.Arena.Trim()
+			d.weigh(&r.workers.used) // also data that came by Former, and has not changed since
+			more = more || d.KS.Garbage()
+		}
+	}
+	return more
+}
+
 // Flush makes the workers carry out what they have got, and returns their errors so far.
 func (r *Replay) Flush() error {
 	r.workers.flush()

@@ -187,6 +187,9 @@ func (s *Standby) Part(now func(n int) (epoch uint64)) {
 	}
 }
 
+// Collect is replay.Collect.
+func (s *Standby) Collect() (more bool) { return s.err == nil && replay.Collect(s.log) }
+
 // Used returns how many bytes the copy takes outside Go's heap. Any goroutine may ask.
 func (s *Standby) Used() int64 { return s.log.Used() }
 
