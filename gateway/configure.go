@@ -116,6 +116,7 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	}
 	g.Server.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
 	g.storage.links.in.Changed()
+	session.EvictClients(g.Server)
 	g.ticks.room.tell(g, false)
 }
 

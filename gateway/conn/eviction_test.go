@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
 )
 
 func TestLatencyTellsOfEvictions(t *testing.T) {
@@ -43,12 +45,30 @@ func TestClientsAreEvicted(t *testing.T) {
 			large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
 		}
 	}
-	g.Server.ReapIdle(0)
 	c.expect("CONFIG SET maxmemory-clients 350000", "+OK")
-	g.Server.ReapIdle(0)
 	if got := goes.read(); got != "closed" {
 		t.Error(got)
 	}
 	stays.expect("DISCARD", "+OK")
 	c.match("INFO stats", `evicted_clients:1\\r`)
+}
+
+// A client goes as soon as it takes too much, by a large word that it has only begun or by many small things.
+func TestClientsAreEvictedAtOnce(t *testing.T) {
+	g := node(t)
+	session.PauseReaping(g.Server, true)
+	c, large, watcher := dial(t, g), dial(t, g), dial(t, g)
+	c.expect("CONFIG SET maxmemory-clients 100000", "+OK")
+	if _, err := large.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
+		t.Fatal(err)
+	}
+	if got := large.read(); got != "closed" {
+		t.Error(got)
+	}
+	for i := 0; watcher.do(fmt.Sprint("WATCH ", i)) != "closed"; i++ {
+		if i > 10_000 {
+			t.Fatal("a client may watch any number of keys")
+		}
+	}
+	c.match("INFO stats", `evicted_clients:2\\r`)
 }

@@ -25,6 +25,9 @@ type LargeRead struct {
 // Active tells whether something is being read.
 func (t *LargeRead) Active() bool { return t.size > 0 }
 
+// Size returns how many bytes are being read, 0: none.
+func (t *LargeRead) Size() int { return t.size }
+
 // Begin makes c read size bytes, of which begin has arrived already. The session must have
 // consumed all of its input. total, if not nil, counts what has arrived until Take or Drop.
 func (t *LargeRead) Begin(c *Conn, begin []byte, size int, total *atomic.Int64) {

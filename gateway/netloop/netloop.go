@@ -102,9 +102,10 @@ type Driver interface {
 }
 
 // Conn is one connection. Its methods are for its loop only, but for Post,
-// PostLoop, Worker and Unsent.
+// PostLoop, Worker, Unsent and Arrived.
 type Conn struct {
 	outlet
+	inlet
 	// Remote and Local are addresses as text, "ip:port". Those of a Unix socket are both "path:0".
 	Remote, Local string
 	// EndOnHangup ends a paused connection as soon as its client hangs up. Otherwise a hangup is
@@ -118,9 +119,7 @@ type Conn struct {
 	closed  bool
 	hangup  bool // the client sends no more, though some may be unread
 	unseen  bool // in holds what the session has not been asked about
-	brief   bool // see briefRead
 	in      []byte
-	target  *ReadTarget
 	drv     connDriver
 }
 

@@ -13,6 +13,7 @@ type ReadTarget struct {
 	// Total, if not nil, counts the bytes in all targets that share it. Their owner subtracts
 	// those that it has taken.
 	Total *atomic.Int64
+	shown *atomic.Int64 // Have, for Conn.Arrived
 }
 
 // Put copies input that was read elsewhere into the target, as far as it fits, and returns how much.
@@ -23,16 +24,31 @@ func (l *ReadTarget) Put(b []byte) int {
 }
 
 func (l *ReadTarget) arrived(n int) (full bool) {
-	l.Have += n
+	if l.Have += n; l.shown != nil {
+		l.shown.Store(int64(l.Have))
+	}
 	if l.Total != nil {
 		l.Total.Add(int64(n))
 	}
 	return l.Have == len(l.Room)
 }
 
+// inlet is what a connection has of read targets.
+type inlet struct {
+	target  *ReadTarget
+	brief   bool // see briefRead
+	arrived atomic.Int64
+}
+
+// Arrived returns how many bytes the last read target has got. It may be called from any goroutine.
+func (in *inlet) Arrived() int64 { return in.arrived.Load() }
+
 // ReadInto makes the connection read its next input into l. Data is called again when l is full,
 // even without other input. The session must have consumed all of its input.
-func (c *Conn) ReadInto(l *ReadTarget) { c.target, c.brief = l, true }
+func (c *Conn) ReadInto(l *ReadTarget) {
+	c.target, c.brief, l.shown = l, true, &c.arrived
+	c.arrived.Store(int64(l.Have))
+}
 
 // fillTarget copies input into the connection's read target, if there is one, and returns the rest.
 // full tells that there is none any more, so that the session must be called.

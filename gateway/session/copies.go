@@ -114,6 +114,7 @@ func TellStale(s *Session, what Stale) {
 		s.posts.whileOpen(func() {
 			s.Conn.BorrowBuffer()
 			tellStale(s)
+			s.closeOverLimit()
 		})
 	}
 }

@@ -14,6 +14,7 @@ type input struct {
 	settings *Limits           // what limits was made of
 	word     netloop.LargeRead // the large word that is being read
 	extents  []*data.Extent    // of the large words of the command in progress
+	words    int               // their bytes
 	size     int               // bytes that the session got in this turn
 	parsed   [][]byte          // a command with large words that has waited for that, nil: none
 	held     bool              // a command waits for the end of CLIENT PAUSE
@@ -53,6 +54,7 @@ func (in *input) received(c *netloop.Conn, w *worker) bool {
 	}
 	e, all := in.word.Take()
 	in.extents = append(in.extents, e)
+	in.words += len(all)
 	w.netIn += uint64(len(all))
 	n := len(all) - wordTrailer
 	in.parser.Attach(e.Offer(all[:n:n]))
@@ -66,5 +68,5 @@ func (in *input) end() {
 		e.Withdraw()
 	}
 	clear(in.extents)
-	in.extents = in.extents[:0]
+	in.extents, in.words = in.extents[:0], 0
 }

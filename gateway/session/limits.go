@@ -1,11 +1,8 @@
 package session
 
 import (
-	"cmp"
 	"log/slog"
-	"maps"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +39,8 @@ func (s *Session) closeOverLimit() {
 	}
 	if s.Replies.overLimit(class) {
 		s.Conn.Close()
+	} else if s.Server.Env.Config.Load().MaxClients > 0 {
+		weigh(s)
 	}
 }
 
@@ -214,37 +213,11 @@ func (srv *Server) ReapIdle(now int64) {
 			s.closeOverLimit()
 		})
 	}
-	evictClients(srv)
+	EvictClients(srv)
 }
 
 // PauseReaping makes a server's ReapIdle do nothing, or ends that.
 func PauseReaping(srv *Server, paused bool) { srv.admission.unreaped.Store(paused) }
-
-// evictClients closes the connections of those who have most in their buffers, as long as all clients together have more
-// than maxmemory-clients, but none that have said CLIENT NO-EVICT ON.
-func evictClients(srv *Server) {
-	most, all := srv.Env.Config.Load().MaxClients, srv.Samples.buffers.Load()
-	if most == 0 || all <= most {
-		return
-	}
-	size := map[*Session]int64{}
-	for _, s := range srv.Clients() {
-		if i := s.Info(); !i.NoEvict {
-			size[s] = i.bytes()
-		}
-	}
-	for _, s := range slices.SortedFunc(maps.Keys(size), func(a, b *Session) int { return cmp.Compare(size[b], size[a]) }) {
-		if all <= most {
-			return
-		}
-		all -= size[s]
-		s.Kill()
-		srv.Stats.EvictedClients.Add(1)
-	}
-}
-
-// bytes returns what the client's buffers take.
-func (i *ClientInfo) bytes() int64 { return int64(i.Unread + i.Unsent + i.QueuedBytes) }
 
 // reapable returns the clients that ReapIdle must check: those last seen before oldest, and those with
 // unsent output. It also notes the largest buffers.
@@ -254,7 +227,7 @@ func (srv *Server) reapable(oldest int64) (list []*Session) {
 	unread, unsent, all := 0, 0, int64(0)
 	for _, s := range srv.clients {
 		info := s.Info()
-		unread, unsent, all = max(unread, info.Unread), max(unsent, info.Unsent), all+info.bytes()
+		unread, unsent, all = max(unread, info.Unread), max(unsent, info.Unsent), all+info.buffered()
 		if info.Unsent > 0 || info.Seen < oldest {
 			list = append(list, s)
 		}

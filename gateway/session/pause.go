@@ -19,6 +19,7 @@ type admission struct {
 	spare     atomic.Int32 // see directory.Spare
 	full      fullNodes
 	handed    handovers
+	memory    clientMemory
 }
 
 // pause is CLIENT PAUSE. Commands wait at the session that they have come to, unread.

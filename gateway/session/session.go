@@ -57,6 +57,7 @@ type ConnSettings struct {
 // public is what other goroutines may read of a session.
 type public struct {
 	killed atomic.Bool
+	weight atomic.Int64 // ClientInfo.Bytes as far as clientMemory has it
 
 	mu      sync.Mutex
 	info    ClientInfo
@@ -74,7 +75,11 @@ type ClientInfo struct {
 	Blocked        bool
 	Proto          uint8
 	Unread, Unsent int
-	Seen           int64 // when its last input came, Unix milliseconds
+	// Words is the bytes of the large words of an unfinished command that are whole. Word is those of the one that is being
+	// read, and Arrived how many of these have come.
+	Words, Word, Arrived int
+	Watches              int
+	Seen                 int64 // when its last input came, Unix milliseconds
 }
 
 func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
@@ -119,7 +124,7 @@ func (s *Session) Info() ClientInfo {
 	s.public.mu.Lock()
 	defer s.public.mu.Unlock()
 	info := s.public.info
-	info.Unsent = int(s.Conn.Unsent())
+	info.Unsent, info.Arrived = int(s.Conn.Unsent()), min(int(s.Conn.Arrived()), info.Word)
 	return info
 }
 
@@ -151,6 +156,7 @@ func (s *Session) Publish(input int) {
 	i.ConnSettings, i.Command, i.Queued, i.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
 	i.Blocked, i.Proto, i.Seen = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.seen
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
+	i.Words, i.Word, i.Watches = s.input.words, s.input.word.Size(), len(s.tx.watches)
 	p.blocked = s.blocked
 	p.mu.Unlock()
 }
