@@ -1,5 +1,10 @@
 package data
 
+import (
+	"cmp"
+	"slices"
+)
+
 // ScanBits is the width of a Scan position: positions are the high bits of
 // hashes, and the hash order is the order of a scan. As a record's hash never
 // changes, one that is there from the first call to the last is met whatever
@@ -34,6 +39,53 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 		pos = end
 	}
 	return pos, pos >= scanEnd
+}
+
+// ScanPage is Scan that ends after want records, where Scan may meet a few
+// times as many. It meets more only if they have the position of the last.
+func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
+	var room [64]placed
+	for want > 0 {
+		if pos >= scanEnd || t.count == 0 {
+			return 0, true
+		}
+		s := t.segment(pos << (64 - ScanBits))
+		end := pos - pos%s.width() + s.width()
+		if pos%s.width() == 0 && int(s.used) <= want {
+			s.walk(a, f)
+			pos, want = end, want-int(s.used)
+			continue
+		}
+		end = min(end, pos+2*s.span(want)) // twice, so that one walk mostly finds enough
+		met := s.between(a, hash, pos, end, room[:0])
+		if len(met) > want {
+			slices.SortFunc(met, func(x, y placed) int { return cmp.Compare(x.pos, y.pos) })
+		}
+		for i, m := range met {
+			if i >= want && m.pos != met[i-1].pos {
+				return m.pos, false
+			}
+			f(m.ref)
+		}
+		pos, want = end, want-len(met)
+	}
+	return pos, pos >= scanEnd
+}
+
+// placed is a record with its position in a scan.
+type placed struct {
+	pos uint64
+	ref Ref
+}
+
+// between appends the records whose positions lie from pos on and before end.
+func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []placed) []placed {
+	s.walk(a, func(r Ref) {
+		if p := hash(a.Key(r)) >> (64 - ScanBits); p >= pos && p < end {
+			to = append(to, placed{p, r})
+		}
+	})
+	return to
 }
 
 // span returns the width of a part of the segment's hash space that holds

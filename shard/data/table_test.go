@@ -66,6 +66,11 @@ func tableModel(t *rapid.T, hash Hasher) {
 // TestTableScanGuarantee: what is there all along is met, while the table
 // grows far and shrinks again under the scan.
 func TestTableScanGuarantee(t *testing.T) {
+	t.Run("Scan", func(t *testing.T) { scanGuarantee(t, (*Table).Scan, 200) })
+	t.Run("ScanPage", func(t *testing.T) { scanGuarantee(t, (*Table).ScanPage, 10) })
+}
+
+func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, func(Ref)) (uint64, bool), most int) {
 	a := NewArena()
 	defer a.Close()
 	var table Table
@@ -85,7 +90,7 @@ func TestTableScanGuarantee(t *testing.T) {
 	pos, done, calls := uint64(0), false, 0
 	for !done {
 		met := 0
-		pos, done = table.Scan(a, testHash, pos, 10, func(r Ref) {
+		pos, done = scan(&table, a, testHash, pos, 10, func(r Ref) {
 			met++
 			if key := string(a.Key(r)); key[0] == 's' {
 				if stable[key] {
@@ -94,7 +99,7 @@ func TestTableScanGuarantee(t *testing.T) {
 				stable[key] = true
 			}
 		})
-		if met > 200 {
+		if met > most {
 			t.Fatalf("a call for 10 met %d", met)
 		}
 		calls++

@@ -139,3 +139,21 @@ func TestScanTable(t *testing.T) {
 		t.Errorf("past the end: %s", got)
 	}
 }
+
+// Applications make pages with COUNT (BullMQ does, of a job's children): as
+// in Redis, a call on a table must not bring many more than were asked for.
+func TestScanBringsAsManyAsAsked(t *testing.T) {
+	for _, c := range []struct{ fields, count int }{{72, 50}, {65, 50}, {72, 1}, {3000, 10}, {3000, 50}, {3000, 1100}} {
+		h := newHarness(t)
+		for i := range c.fields {
+			h.Do(fmt.Sprintf("HSET h f%d %s", i, strings.Repeat("v", 65)))
+		}
+		for cursor, left := "0", c.fields; left > 0; left -= c.count {
+			words := strings.Split(h.Do(fmt.Sprintf("HSCAN h %s COUNT %d", cursor, c.count)), " ")
+			cursor = words[2]
+			if want := fmt.Sprint("*", 2*min(left, c.count)); words[3] != want || left < c.count && cursor != "0" {
+				t.Fatalf("%+v, %d left: %s values and cursor %s, want %s", c, left, words[3], cursor, want)
+			}
+		}
+	}
+}

@@ -84,7 +84,7 @@ func (o *Options) Matches(element []byte) bool {
 func (o *Options) Table(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {
 	// More than there are cannot be met, and Scan needs room to double want.
 	want := int(min(o.Count, int64(t.Len())+1))
-	next, done := t.Scan(c.KS.Arena, c.KS.Hasher(), cursor, want, func(r data.Ref) {
+	next, done := t.ScanPage(c.KS.Arena, c.KS.Hasher(), cursor, want, func(r data.Ref) {
 		if o.Matches(c.KS.Arena.Key(r)) {
 			found = append(found, r)
 		}
