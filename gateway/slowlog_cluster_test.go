@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/gateway/session"
 )
 
 // TestSlowlogOfAllNodes: any node shows the slow commands and latencies of all, the latest first, and empties all logs.
 func TestSlowlogOfAllNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 6, false)
+	nodes, clients := troupe(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {
 		t.Fatal(err)
@@ -19,8 +19,12 @@ func TestSlowlogOfAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	seconds := []string{"1", "1.0", "1.00"}
 	for i, c := range clients {
-		if err := c.BLPop(ctx, time.Second, []string{"a", "b", "c"}[i]).Err(); err != redis.Nil {
+		limits := *nodes[i].Server.Limits.Load()
+		limits.Debug = session.DebugAll
+		nodes[i].Server.Limits.Store(&limits)
+		if err := c.Do(ctx, "DEBUG", "SLEEP", seconds[i]).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,8 +34,8 @@ func TestSlowlogOfAllNodes(t *testing.T) {
 			t.Fatalf("%d entries, %v", len(list), err)
 		}
 		for i, e := range list {
-			if want := []string{"c", "b", "a"}[i]; len(e.Args) != 3 || e.Args[1] != want || e.Duration < 900*time.Millisecond {
-				t.Errorf("entry %d is %v, %v, want BLPOP of %s", i, e.Args, e.Duration, want)
+			if want := seconds[2-i]; len(e.Args) != 3 || e.Args[2] != want || e.Duration < 900*time.Millisecond {
+				t.Errorf("entry %d is %v, %v, want DEBUG SLEEP %s", i, e.Args, e.Duration, want)
 			}
 		}
 	}

@@ -34,19 +34,18 @@ func TestSlowlogShowsWords(t *testing.T) {
 	c.match("SLOWLOG GET 1", slowEntry(`"SET" "a" "1"`))
 }
 
-// A blocked command is slow once it is answered.
+// A blocked command is logged once it is answered, without the time of its wait.
 func TestSlowlogOfBlocked(t *testing.T) {
 	g := node(t)
 	c := dial(t, g)
 	c.expect("CLIENT SETNAME me", "+OK")
-	c.expect("CONFIG SET slowlog-log-slower-than 20000", "+OK")
+	c.expect("CONFIG SET slowlog-log-slower-than 0", "+OK")
 	c.expect("SLOWLOG RESET", "+OK")
-	c.expect("BLPOP l 0.05", "nil")
-	c.match("SLOWLOG GET", slowEntry(`"BLPOP" "l" "0.05"`))
-	c.expect("SLOWLOG LEN", ":1")
+	c.expect("BLPOP l 0.3", "nil")
+	c.match("SLOWLOG GET 1", `:\d{10} :\d{1,5} \["BLPOP" "l" "0.3"\]`)
 }
 
-// TestLatencyHistogram: calls count from their begin until their reply, also where they wait.
+// TestLatencyHistogram: calls count from their begin until their reply, but not while they are blocked.
 func TestLatencyHistogram(t *testing.T) {
 	g := node(t)
 	c := dial(t, g)
@@ -58,8 +57,8 @@ func TestLatencyHistogram(t *testing.T) {
 	c.expect("BLPOP l 0.6", "nil")
 	c.match("LATENCY HISTOGRAM nothing client|id SET", `^\["client\|id" \["calls" :1 "histogram_usec" \[:\d+ :1\]\] "set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
 	c.match("LATENCY HISTOGRAM client", `^\["client\|getname" .* "client\|id" .*\]$`)
-	c.expect("LATENCY HISTOGRAM blpop", `["blpop" ["calls" :1 "histogram_usec" [:1073741 :1]]]`)
-	c.match("INFO latencystats", `latency_percentiles_usec_blpop:p50=[6-9]\d{5}\.\d{3},p99=[6-9]\d{5}\.\d{3},p99\.9=[6-9]\d{5}\.\d{3}\\r`)
+	c.match("LATENCY HISTOGRAM blpop", `^\["blpop" \["calls" :1 "histogram_usec" \[:\d{1,5} :1\]\]\]$`)
+	c.match("INFO latencystats", `latency_percentiles_usec_blpop:p50=\d{1,5}\.\d{3},p99=\d{1,5}\.\d{3},p99\.9=\d{1,5}\.\d{3}\\r`)
 	c.expect("CONFIG SET latency-tracking no latency-tracking-info-percentiles 12.50", "+OK")
 	c.expect("INFO latencystats", `"# Latencystats\r\n"`)
 	c.expect("CONFIG GET latency-tracking-info-percentiles", `["latency-tracking-info-percentiles" "12.5"]`)

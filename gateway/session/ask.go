@@ -327,6 +327,7 @@ func (r *LocalCall) Until(s *Session, ready func() bool, timeout time.Duration, 
 	}, func(r *LocalCall, _ any) {
 		s.Conn.EndOnHangup = false
 		s.Server.Stats.Blocked.Add(-1)
+		s.router.blockedSince(began)
 		then(r)
 	})
 }

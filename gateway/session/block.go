@@ -18,6 +18,7 @@ type blocking struct {
 	why     *saga.Blocked
 	call    *saga.Call // the command, to run it again
 	from    int64      // when the client began to wait, Unix milliseconds
+	began   time.Time  // when this part of the wait began: a command that runs again may block again
 	stands  []stand
 	next    func() // is called after the command has run again
 	claimed atomic.Bool
@@ -99,7 +100,7 @@ func (b *blocking) ran() {
 // begin pauses the connection and starts the timeout.
 func (b *blocking) begin() {
 	s := b.s
-	s.blocked = b
+	s.blocked, b.began = b, time.Now()
 	s.Server.Stats.Blocked.Add(1)
 	s.Conn.EndOnHangup = true
 	s.Conn.Pause()
@@ -138,6 +139,7 @@ func (b *blocking) over() {
 		return
 	}
 	s.blocked = nil
+	s.router.blockedSince(b.began)
 	s.Conn.EndOnHangup = false
 	s.Server.Stats.Blocked.Add(-1)
 	if b.timer != nil {

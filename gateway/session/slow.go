@@ -14,8 +14,9 @@ import (
 )
 
 // SLOWLOG. A command takes from when it begins until its reply is there: with the way to other nodes and the wait
-// for locks, or for an element if it blocks. To read the clock twice for every command would cost a pipeline a tenth
-// of its speed, so commands that are quick by nature are timed only as INFO does it, once a turn.
+// for locks. As in Redis, the wait that a client has asked for, by BLPOP or WAIT, does not count. To read the clock
+// twice for every command would cost a pipeline a tenth of its speed, so commands that are quick by nature are timed
+// only as INFO does it, once a turn.
 
 // SlowLimits are the settings of SLOWLOG.
 type SlowLimits struct {
@@ -51,6 +52,7 @@ type timing struct {
 	info  *command.Info // nil: its statistics do not want it
 	calls uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
 	took  time.Duration // if it was answered before that
+	idle  time.Duration // for how long it was blocked
 }
 
 // awaited returns the timing of a command that was dispatched, nil if it is answered. Else it goes on elsewhere,
@@ -80,12 +82,19 @@ func (r *router) timed(ticket uint64, start time.Time, took time.Duration, shown
 	}
 }
 
+// blockedSince takes a wait that ends now out of the time of the command that the client waits for.
+func (r *router) blockedSince(began time.Time) {
+	if r.timing != nil {
+		r.timing.idle += time.Since(began)
+	}
+}
+
 // answered ends the timing of a command that went on elsewhere; t may be nil.
 func (r *router) answered(t *timing) {
 	if t == nil {
 		return
 	}
-	took := time.Since(t.start)
+	took := max(time.Since(t.start)-t.idle, 1)
 	if t.args != nil && r.slow(took) {
 		r.logSlow(t.start, took, t.args)
 	}
