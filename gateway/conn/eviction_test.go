@@ -59,7 +59,7 @@ func TestClientsAreEvictedAtOnce(t *testing.T) {
 	session.PauseReaping(g.Server, true)
 	c, large, watcher := dial(t, g), dial(t, g), dial(t, g)
 	c.expect("CONFIG SET maxmemory-clients 100000", "+OK")
-	if _, err := large.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
+	if _, err := large.c.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
 		t.Fatal(err)
 	}
 	if got := large.read(); got != "closed" {

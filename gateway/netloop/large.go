@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 const (
@@ -46,7 +47,7 @@ func (t *LargeRead) Whole(c *Conn) bool {
 		return true
 	}
 	larger := data.NewExtent(min(t.size, roomFactor*t.target.Have))
-	copy(larger.Room(), t.target.Room)
+	bulk.Copy(larger.Room(), t.target.Room)
 	t.extent.Release()
 	t.extent = larger
 	t.target.Room = t.room()

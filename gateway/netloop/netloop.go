@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 const (
@@ -212,7 +213,7 @@ func (c *Conn) data(fresh []byte) {
 	}
 	all := fresh
 	if len(c.in) > 0 {
-		c.in = append(c.in, fresh...)
+		c.in = bulk.Append(c.in, fresh)
 		all = c.in
 	}
 	c.unseen = false

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/standby"
 )
 
@@ -63,7 +64,7 @@ func (b *backlog) add(records []byte, end uint64, most int) {
 		last++
 	}
 	p := &b.pieces[last]
-	p.records, p.end = append(p.records, records...), end
+	p.records, p.end = bulk.Append(p.records, records), end
 	for b.bytes += len(records); b.bytes > most && len(b.pieces) > 0; {
 		b.drop()
 	}

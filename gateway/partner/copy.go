@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/replay"
 	"github.com/troupedb/troupe/shard/standby"
 )
@@ -147,7 +148,7 @@ func (c *copied) carryOut(b []byte) error {
 		c.busy = true
 		go c.work()
 	}
-	c.frames = append(c.frames, slices.Clone(b))
+	c.frames = append(c.frames, bulk.Append(nil, b))
 	c.bytes += len(b)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/standby"
 )
 
@@ -165,7 +166,7 @@ func (l *link) write(b []byte, own bool) {
 		return
 	}
 	if !own {
-		b = append([]byte(nil), b...)
+		b = bulk.Append(nil, b)
 	}
 	if l.unsent += len(b); len(l.waiting) == 0 {
 		l.room.Broadcast() // also the writer waits for it

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -117,7 +118,7 @@ func (s *stream) send() (more bool) {
 // compact releases the memory of sent frames, in case the stream always has more to send.
 func (s *stream) compact() {
 	if s.sent > keptOut && s.sent > len(s.out)/2 {
-		s.out = append([]byte(nil), s.out[s.sent:]...)
+		s.out = bulk.Append(nil, s.out[s.sent:])
 		s.sent, s.torn = 0, true
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -143,7 +144,7 @@ func (p *pipe) put(ticket uint64, reply []byte) bool {
 	if p.ready == nil {
 		p.ready = p.memory.buffers.take()
 	}
-	p.ready = append(p.ready, reply...)
+	p.ready = bulk.Append(p.ready, reply)
 	p.shift()
 	for p.len() > 0 && p.awaited[p.head].here {
 		l := &p.awaited[p.head]

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -60,7 +61,7 @@ func (r *Replies) hold() {
 // write appends replies that come from elsewhere to the output.
 func (r *Replies) write(replies []byte) {
 	r.Keep()
-	r.conn.W.Raw(replies)
+	r.conn.W.Buf = bulk.Append(r.conn.W.Buf, replies)
 	r.conn.W.After = max(r.conn.W.After, r.behind.After)
 	r.w.netOut += uint64(len(replies))
 }

@@ -1,5 +1,7 @@
 package changelog
 
+import "github.com/troupedb/troupe/shard/data/bulk"
+
 // Held is a queue of output, each part of which waits for the log to be safe up to a position. The zero value is
 // empty.
 type Held struct {
@@ -41,7 +43,7 @@ func (h *Held) Add(out []byte, after uint64) {
 		}
 		h.gone = 0
 	}
-	h.buf = append(h.buf, out...)
+	h.buf = bulk.Append(h.buf, out)
 	if n := len(h.parts); n > 0 && (n >= maxParts || after <= h.parts[n-1].after) {
 		h.parts[n-1].end, h.parts[n-1].after = len(h.buf), max(after, h.parts[n-1].after)
 		return

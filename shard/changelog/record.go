@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -78,7 +79,7 @@ func (p *Part) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, p.Seq)
 	b = binary.AppendUvarint(b, uint64(p.Time))
 	b = binary.AppendUvarint(b, uint64(len(p.Operations)))
-	return append(b, p.Operations...)
+	return bulk.Append(b, p.Operations)
 }
 
 var errRecord = errors.New("changelog: malformed record")

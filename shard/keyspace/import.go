@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -279,7 +280,7 @@ func (m *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 		return 0
 	}
 	r := m.ks.put(k, m.ks.record(k), tag(String, a.form), len(val), a.expiry)
-	copy(m.ks.Arena.Val(r), val)
+	bulk.Copy(m.ks.Arena.Val(r), val)
 	return r
 }
 

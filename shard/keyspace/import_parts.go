@@ -1,5 +1,7 @@
 package keyspace
 
+import "github.com/troupedb/troupe/shard/data/bulk"
+
 // Operations on parts of large values.
 
 // open begins operations on parts of a key's value. The present value stays unless opOpen says that it begins anew.
@@ -88,7 +90,7 @@ func (m *Import) stringPart(op byte) bool {
 		return false
 	}
 	t, to := m.ks.Arena.Tag(r), from+len(part)
-	copy(m.ks.EditString(&m.at.key, r, from, to)[from:], part)
+	bulk.Copy(m.ks.EditString(&m.at.key, r, from, to)[from:], part)
 	m.ks.Arena.SetTag(m.ks.record(&m.at.key), t)
 	return true
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // Data and changes of a keyspace travel as operations. A Walk or a Recorder writes them, and an Import
@@ -93,7 +94,7 @@ func (ks *Keyspace) scanEnd() uint64 { return uint64(ks.first+ks.count) << data.
 
 // appendText appends the length of a text plus one, and the text.
 func appendText(dst, text []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(text))+1), text...)
+	return bulk.Append(binary.AppendUvarint(dst, uint64(len(text))+1), text)
 }
 
 // cutter parses operations. After something malformed, bad is set, and all that follows is empty.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/tidwall/redcon"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
@@ -58,7 +59,7 @@ func (w *Writer) Int(n int64) {
 // Bulk appends a bulk string.
 func (w *Writer) Bulk(b []byte) {
 	w.bulkHeader(len(b))
-	w.Buf = append(w.Buf, b...)
+	w.Buf = bulk.Append(w.Buf, b)
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 

@@ -3,6 +3,8 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // ErrMalformed is the error for bytes that no node of this version has written.
@@ -73,7 +75,7 @@ func (r *reader) end() error {
 }
 
 func appendBytes(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+	return bulk.Append(binary.AppendUvarint(dst, uint64(len(b))), b)
 }
 
 func appendBool(dst []byte, v bool) []byte {

@@ -1,0 +1,21 @@
+package bulk
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestAppendIsAppend(t *testing.T) {
+	all := make([]byte, 7*piece)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(all) // never fails
+	for _, first := range []int{0, 1, piece - 1, piece, 3*piece + 1} {
+		for _, second := range []int{0, 1, piece, piece + 1, 3 * piece} {
+			want := all[:first+second]
+			got := Append(bytes.Clone(all[:first]), want[first:])
+			if !bytes.Equal(got, want) || !bytes.Equal(Append(got[:first], want[first:]), want) {
+				t.Errorf("%d bytes behind %d", second, first)
+			}
+		}
+	}
+}
