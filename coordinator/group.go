@@ -19,7 +19,9 @@ type Grouper struct {
 	kinds [kinds]groups
 	last  uint64 // the hash of the last call of a command that can be repeated
 	unfit unfit
-	spare []*instance
+	// queued counts the groups of repeats under way by the hash of their words.
+	queued map[uint64]int
+	spare  []*instance
 }
 
 // kind is a kind of groups. Calls that only read share their keys' locks and take less time than others.
@@ -77,12 +79,13 @@ type group struct {
 	calls    saga.Group
 	keys     usedKeys // of changes
 	declared int      // keys of scripts
+	hash     uint64   // of the words of repeats
 	stuck    bool     // it waits at locks, and does not count as running
 }
 
 // NewGrouper returns the grouper of an event loop.
 func (n *Coordinators) NewGrouper() *Grouper {
-	return &Grouper{n: n}
+	return &Grouper{n: n, queued: map[uint64]int{}}
 }
 
 // Add is Coordinators.Drive for a call that can run in a group, which Begin begins. It
@@ -113,6 +116,7 @@ func (g *Grouper) collect(k kind, call *saga.Call) *instance {
 		c.calls.RunAbreast()
 	case repeats:
 		c.calls.Repeat(g.n.env, &c.own)
+		c.hash = hashOf(call)
 	case scripts:
 		c.calls.RunScripts(g.n.env, &c.own)
 	}
@@ -278,11 +282,11 @@ func (g *Grouper) Waits() bool {
 }
 
 // Begin begins the groups that have collected calls, unless maxRunning of their kind are
-// under way. It is to be called at the end of each turn of the loop, with the time in Unix
+// under way. Those that wait at locks count only for repeats of the same words, which would wait behind them. It is to be called at the end of each turn of the loop, with the time in Unix
 // milliseconds.
 func (g *Grouper) Begin(now int64) {
 	for k := range g.kinds {
-		if of := &g.kinds[k]; of.next != nil && of.running < maxRunning {
+		if of := &g.kinds[k]; of.next != nil && of.running < maxRunning && (kind(k) != repeats || g.queued[of.next.hash] < maxRunning) {
 			of.next.own.Now = now
 			g.begin(of)
 		}
@@ -307,7 +311,9 @@ func (g *Grouper) Refuse(why reply.Error) {
 func (g *Grouper) begin(of *groups) {
 	c := of.next
 	of.next = nil
-	of.running++
+	if of.running++; of == &g.kinds[repeats] {
+		g.queued[c.hash]++
+	}
 	c.id, c.driver = g.n.env.NewID(c.call.Now), c.members[0].driver
 	g.n.launch(c)
 }
@@ -388,6 +394,11 @@ func drive(c *instance, i int) {
 func (c *instance) dismiss(named bool) {
 	if !c.stuck {
 		c.of.running--
+	}
+	if queued := c.g.queued; c.of == &c.g.kinds[repeats] {
+		if queued[c.hash]--; queued[c.hash] == 0 {
+			delete(queued, c.hash)
+		}
 	}
 	memory := c.coordinator.Memory() + c.calls.Memory() + c.words.Size()
 	if named || len(c.g.spare) >= maxSpareGroups || memory > keptGroupBytes {

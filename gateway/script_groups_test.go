@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -87,5 +88,31 @@ func TestScriptsShareASaga(t *testing.T) {
 	}
 	if orders := nodes[1].Server.Streams.Served(); orders > scripts/2 {
 		t.Errorf("%d orders for %d scripts", orders, scripts)
+	}
+}
+
+// TestBusyQueueSharesSagas: while moves between two lists wait for each other's locks, those of many clients collect in one group.
+func TestBusyQueueSharesSagas(t *testing.T) {
+	const workers, depth, rounds = 50, 16, 10
+	nodes, clients := troupe(t, 3, 16, false)
+	k := keysOn(nodes, 0)
+	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1, k[1], workers*depth*rounds)
+	var all sync.WaitGroup
+	for range workers {
+		w := dialWire(t, nodes[0])
+		all.Go(func() {
+			for range rounds {
+				w.send(slices.Repeat([]string{"RPOPLPUSH " + k[1] + " " + k[2]}, depth)...)
+				for range depth {
+					w.one()
+				}
+			}
+		})
+	}
+	all.Wait()
+	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
+	orders := nodes[1].Server.Streams.Served()
+	if t.Log(orders, " orders"); orders > workers*depth*rounds/3 {
+		t.Errorf("%d orders for %d moves", orders, workers*depth*rounds)
 	}
 }
