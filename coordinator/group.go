@@ -282,8 +282,8 @@ func (g *Grouper) Waits() bool {
 }
 
 // Begin begins the groups that have collected calls, unless maxRunning of their kind are
-// under way. Those that wait at locks count only for repeats of the same words, which would wait behind them. It is to be called at the end of each turn of the loop, with the time in Unix
-// milliseconds.
+// under way. Those that wait at locks count only for repeats of the same words, which would wait behind them.
+// It is to be called at the end of each turn of the loop, with the time in Unix milliseconds.
 func (g *Grouper) Begin(now int64) {
 	for k := range g.kinds {
 		if of := &g.kinds[k]; of.next != nil && of.running < maxRunning && (kind(k) != repeats || g.queued[of.next.hash] < maxRunning) {
