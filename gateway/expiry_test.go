@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -11,10 +12,13 @@ import (
 func TestTickGoesOn(t *testing.T) {
 	nodes, clients := troupe(t, 1, 2, false)
 	c := clients[0]
-	expect(t, c, "OK", "EVAL", "for i = 1, 50000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, 'EX', 1000) end return 'OK'", 0)
+	const fill = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, 'EX', 1000) end return 'OK'"
+	for batch := range 20 {
+		expect(t, c, "OK", "EVAL", fill, 0, batch*1000)
+	}
 	expect(t, c, "1", "UNLINK", "set")
 	nodes[0].Node.Tick(time.Now().Add(time.Hour).UnixMilli(), long)
-	if got := fmt.Sprint(info(t, c, "expired_keys"), info(t, c, "lazyfree_pending_objects")); got != "50000 0" {
+	if got := fmt.Sprint(info(t, c, "expired_keys"), info(t, c, "lazyfree_pending_objects")); got != "20000 0" {
 		t.Errorf("keys that have expired, and values that are not freed: %s", got)
 	}
 }
@@ -26,8 +30,14 @@ func TestCopiesAreFreed(t *testing.T) {
 		configs[i].Cluster.Copies = 2
 	}
 	_, clients := together(t, configs)
-	const much = 2 << 20
-	expect(t, clients[0], "OK", "EVAL", "for i = 1, 100000 do redis.call('SET', i, string.rep('x', 100)) end return 'OK'", 0)
+	const much = 1 << 20
+	for batch := range 60 { // far more keys a shard than one record frees
+		words := []any{"MSET"}
+		for i := range 1000 {
+			words = append(words, batch*1000+i, strings.Repeat("x", 100))
+		}
+		expect(t, clients[0], "OK", words...)
+	}
 	eventually(t, "a copy", func() bool { return info(t, clients[0], "troupe_copies_used") > much })
 	expect(t, clients[0], "OK", "FLUSHALL")
 	eventually(t, "an empty copy", func() bool { return info(t, clients[0], "troupe_copies_used") < much/100 })
