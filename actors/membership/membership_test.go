@@ -148,6 +148,11 @@ func TestMembersFailAndLeave(t *testing.T) {
 		told = append(told, strings.Join(line, ", "))
 	}
 	a := start(t, c)
+	eventually(t, "the first list is told", func() bool { // lists that follow quickly are told as one
+		mu.Lock()
+		defer mu.Unlock()
+		return len(told) > 0
+	})
 	c.OnChange = nil
 	var others []*Membership
 	for _, name := range []string{"b", "c"} {

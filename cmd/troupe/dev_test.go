@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/gateway/wire"
@@ -111,6 +112,11 @@ func TestNodesEndWithDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	info, err := c.Do(patience, "INFO", "server")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pid := regexp.MustCompile(`process_id:(\d+)`).FindSubmatch(info.Text)[1]
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -118,6 +124,14 @@ func TestNodesEndWithDev(t *testing.T) {
 		t.Errorf("the node goes on: %v %v", v, err)
 	}
 	_ = dev.Wait()
+	// The node writes to its folder until it has ended. It is nobody's child, so it may stay a zombie.
+	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil || strings.Contains(string(stat), ") Z ") {
+			return
+		} else if time.Now().After(end) {
+			t.Fatalf("the node goes on: %s", stat)
+		}
+	}
 }
 
 func TestDevEndsWithItsNodes(t *testing.T) {
