@@ -295,22 +295,25 @@ func TestLargeValue(t *testing.T) {
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
-	p.node.Log.Pass()
 	l := p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load()
-	ticks := 0
-	for seen := uint64(0); p.node.Log.Safe() < p.node.Log.Last(); runtime.Gosched() {
-		l.mu.Lock()
-		more := l.received > seen
-		seen = l.received
-		l.mu.Unlock()
-		if more {
-			p.owner.Tick()
-			ticks++
+	const tries = 50 // this goroutine may not run often enough while one value travels
+	for try, ticks := 0, 0; ticks <= maxSilence; try++ {
+		if try == tries {
+			t.Fatalf("the partner has said %d times that more has come", ticks)
 		}
-	}
-	if ticks <= maxSilence {
-		t.Errorf("the partner has said %d times that more has come", ticks)
+		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Log.Pass()
+		ticks = 0
+		for seen := uint64(0); p.node.Log.Safe() < p.node.Log.Last(); runtime.Gosched() {
+			l.mu.Lock()
+			more := l.received > seen
+			seen = l.received
+			l.mu.Unlock()
+			if more {
+				p.owner.Tick()
+				ticks++
+			}
+		}
 	}
 	if !p.synced() || p.links.Load() != 1 {
 		t.Error("the partner was dropped")
