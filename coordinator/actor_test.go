@@ -173,24 +173,36 @@ func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 	<-done
 }
 
-// settle waits until no saga lives and checks that nothing of one is left.
+// settle waits until no saga lives and nothing of one is left. A saga's last order may still be in a shard's mailbox when
+// the saga has ended, and may begin a blocked client's saga there: so one look that finds nothing is not enough.
 func (r *rig) settle() {
 	r.t.Helper()
 	r.quiet.Lock()
 	defer r.quiet.Unlock()
-	for deadline := time.Now().Add(patience); r.sagas.Live() > 0; {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("%d sagas live on", r.sagas.Live())
+	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond / 4) {
+		left := r.remains() + r.remains()
+		if left == "" {
+			return
 		}
-		time.Sleep(time.Millisecond / 4)
+		if time.Now().After(deadline) {
+			r.t.Fatal(left)
+		}
 	}
+}
+
+// remains describes what the shards and the coordinators hold of sagas. It returns "" if they hold nothing.
+func (r *rig) remains() (left string) {
 	for i := range r.node.Env.Shards {
 		r.on(i, func(e *engine.Engine) {
 			if e.Sagas() != 0 || e.AnyLocked() {
-				r.t.Errorf("shard %d: %d sagas, locked %v", i, e.Sagas(), e.AnyLocked())
+				left += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.Sagas(), e.AnyLocked())
 			}
 		})
 	}
+	if live := r.sagas.Live(); live > 0 {
+		left += fmt.Sprintf("%d sagas live on\n", live)
+	}
+	return left
 }
 
 func TestMultiSetByMessages(t *testing.T) {
