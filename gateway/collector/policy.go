@@ -23,9 +23,10 @@ const (
 	quietFor  = 10 * time.Second
 	quietMost = 30 * time.Second
 	worthPart = 16
-	// quietAfterJump stands for quietFor once what lives has doubled: that may have been of one large command, and counts
-	// towards maxmemory until the next collection.
+	// quietAfterJump stands for quietFor once what lives has doubled, for the next afterJump collections: that may have been
+	// of one large command, and counts towards maxmemory only if they find it too.
 	quietAfterJump = time.Second
+	afterJump      = 2
 	// priceFactor: such a collection comes no sooner than this many times as long
 	// after the last one as it took, so it uses at most a twentieth of the time.
 	priceFactor = 20
@@ -57,6 +58,7 @@ type policy struct {
 	activity uint64    // at that time
 	price    time.Duration
 	quiet    time.Duration // how long to wait
+	hurried  int           // for how many more collections that stays as short
 	live     uint64        // what the last collection left
 	started  uint64        // bytes on the heap when a collection was started, 0: none is being judged
 	rest     rest
@@ -126,7 +128,9 @@ func (p *policy) step(s *sample) (percent int, collect bool) {
 func (p *policy) judge(live uint64) {
 	switch {
 	case p.live > 0 && live >= 2*p.live+restLeast:
-		p.quiet = quietAfterJump
+		p.quiet, p.hurried = quietAfterJump, afterJump-1
+	case p.hurried > 0:
+		p.hurried--
 	case p.started != 0 && live > p.started-p.started/worthPart:
 		p.quiet = min(max(2*p.quiet, quietFor), quietMost)
 	default:

@@ -72,3 +72,27 @@ func TestClientsAreEvictedAtOnce(t *testing.T) {
 	}
 	c.match("INFO stats", `evicted_clients:2\\r`)
 }
+
+// What clients have in their buffers counts at once, and no longer when they have gone.
+func TestBuffersCountWhileTheyAreThere(t *testing.T) {
+	const queued = 30 << 20
+	g := node(t)
+	session.PauseReaping(g.Server, true)
+	c, large := dial(t, g), dial(t, g)
+	c.expect("CONFIG SET maxmemory 100gb", "+OK")
+	large.expect("MULTI", "+OK")
+	for range queued / 10_000 {
+		large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
+	}
+	large.expect("PING", "+QUEUED")
+	memory := g.Server.Env.Memory
+	if n := memory.AddBuffers(0); n < queued*9/10 {
+		t.Errorf("%d bytes count", n)
+	}
+	large.expect("QUIT", "+OK")
+	for deadline := time.Now().Add(time.Minute); memory.AddBuffers(0) != 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d bytes still count", memory.AddBuffers(0))
+		}
+	}
+}

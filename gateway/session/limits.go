@@ -30,6 +30,8 @@ func (s *Session) endTurn() {
 }
 
 func (s *Session) closeOverLimit() {
+	i := &s.public.info // only this goroutine changes it
+	countBuffers(s, int64(i.Unread+i.QueuedBytes)+int64(s.Conn.Unsent()))
 	if !s.Link.Is(RoleClient) {
 		return // what waits for a replica is in its stream
 	}
@@ -201,6 +203,7 @@ func (srv *Server) ReapIdle(now int64) {
 	if srv.admission.unreaped.Load() {
 		return
 	}
+	countAllBuffers(srv)
 	oldest := int64(math.MinInt64)
 	if seconds := srv.Limits.Load().IdleSeconds; seconds > 0 {
 		oldest = now - int64(seconds)*1000
@@ -220,21 +223,15 @@ func (srv *Server) ReapIdle(now int64) {
 func PauseReaping(srv *Server, paused bool) { srv.admission.unreaped.Store(paused) }
 
 // reapable returns the clients that ReapIdle must check: those last seen before oldest, and those with
-// unsent output. It also notes the largest buffers.
+// unsent output.
 func (srv *Server) reapable(oldest int64) (list []*Session) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
-	unread, unsent, all := 0, 0, int64(0)
 	for _, s := range srv.clients {
-		info := s.Info()
-		unread, unsent, all = max(unread, info.Unread), max(unsent, info.Unsent), all+info.buffered()
-		if info.Unsent > 0 || info.Seen < oldest {
+		if info := s.Info(); info.Unsent > 0 || info.Seen < oldest {
 			list = append(list, s)
 		}
 	}
-	srv.Samples.unread.Store(int64(unread))
-	srv.Samples.unsent.Store(int64(unsent))
-	srv.Samples.buffers.Store(all)
 	return list
 }
 

@@ -15,10 +15,9 @@ const sampleCount = 16
 // Samples are what a node measures of itself a few times a second.
 type Samples struct {
 	peak           atomic.Int64
-	cycles         uint64       // of the Go collector, when heap was found
-	heap           int64        // what Go's heap holds beside records
+	heap           heapSize
 	unread, unsent atomic.Int64 // see Buffers
-	buffers        atomic.Int64 // what all clients had unread, unsent and queued when ReapIdle looked last
+	mostBuffered   atomic.Int64 // the most that was in all clients' buffers since the last collection
 
 	mu   sync.Mutex
 	ring [sampleCount]sample
@@ -50,7 +49,10 @@ type Rates struct{ Commands, In, Out float64 }
 // Sample measures memory and rates. It is called a few times a second. now is in Unix
 // milliseconds.
 func Sample(srv *Server, now int64) {
-	weighRest(srv)
+	if srv.Env.Memory.Limited() {
+		countAllBuffers(srv)
+	}
+	weighRest(srv, now)
 	srv.Samples.Peak(srv.Env.Memory.Used())
 	srv.Samples.add(sample{now, srv.Stats.Commands.Load(), srv.Stats.NetIn.Load(), srv.Stats.NetOut.Load()})
 	if now/1000 != srv.Samples.before.at/1000 {
@@ -98,29 +100,6 @@ func remember(srv *Server, now int64) {
 	*before = next
 }
 
-// restGrain is by how much the memory beside the records must have changed to count, in bytes: it is never the same after
-// two collections, and keys are not to be evicted for that.
-const restGrain = 1 << 20
-
-// weighRest finds out what the node has in use beside the records of its shards: Go's heap without garbage, so as of its
-// last collection, the clients' buffers, and what has arrived of large words.
-func weighRest(srv *Server) {
-	read := [...]metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}}
-	metrics.Read(read[:])
-	m, s := srv.Env.Memory, &srv.Samples
-	if cycles := read[0].Value.Uint64(); cycles != s.cycles {
-		rest := int64(read[1].Value.Uint64()) - s.buffers.Load()
-		for _, h := range srv.Env.Shards {
-			rest -= h.Engine.OnHeap.Load()
-		}
-		if rest = max(rest, 0); s.cycles == 0 || rest > s.heap+restGrain || rest < s.heap-restGrain {
-			s.heap = rest
-		}
-		s.cycles = cycles
-	}
-	m.SetRest(s.heap + s.buffers.Load() + srv.Stats.Arriving.Load())
-}
-
 func (s *Samples) add(now sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,18 +119,21 @@ func (s *Samples) Rates() Rates {
 	return Rates{rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out)}
 }
 
-// Buffers returns the most bytes that a client had unread and unsent when ReapIdle looked last.
+// Buffers returns the most bytes that a client had unread and unsent when all were looked at last.
 func (s *Samples) Buffers() (unread, unsent int64) { return s.unread.Load(), s.unsent.Load() }
 
 // Peak raises the peak to used, if it is above, and returns it.
-func (s *Samples) Peak(used int64) (peak int64) {
+func (s *Samples) Peak(used int64) (peak int64) { return raise(&s.peak, used) }
+
+// raise sets most to n, if that is more, and returns it.
+func raise(most *atomic.Int64, n int64) int64 {
 	for {
-		peak = s.peak.Load()
-		if used <= peak {
-			return peak
+		before := most.Load()
+		if n <= before {
+			return before
 		}
-		if s.peak.CompareAndSwap(peak, used) {
-			return used
+		if most.CompareAndSwap(before, n) {
+			return n
 		}
 	}
 }

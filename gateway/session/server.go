@@ -283,7 +283,7 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	}
 	srv.Calls.prepare(env.Table)
 	srv.SetPorts(0, 0, false)
-	weighRest(srv)
+	weighRest(srv, 0)
 	srv.lease.Store(math.MaxInt64)
 	env.Ran = func(calls []saga.ScriptCall) {
 		countCalls(srv, calls)
@@ -444,6 +444,7 @@ func (srv *Server) forget(s *Session) {
 	srv.mu.Lock()
 	delete(srv.clients, s.ID)
 	srv.mu.Unlock()
+	countBuffers(s, forgotten)
 }
 
 // Clients returns the open sessions in the order of their ids.

@@ -14,11 +14,12 @@ type Memory struct {
 	limit atomic.Int64 // maxmemory, 0: none
 	grain atomic.Int64 // smaller changes of a shard are not told
 	// barren tells that no key can be evicted. A shard that has one again takes it back.
-	barren atomic.Bool
-	rest   atomic.Int64 // what the shards do not take, without copies
-	copies atomic.Int64 // of other nodes' shards
-	_      [64]byte
-	shards atomic.Int64
+	barren  atomic.Bool
+	rest    atomic.Int64 // what the shards do not take, without copies and buffers
+	copies  atomic.Int64 // of other nodes' shards
+	buffers atomic.Int64 // of clients
+	_       [64]byte
+	shards  atomic.Int64
 }
 
 // A shard's share in the node's memory may be off by 1/grainPart of the limit, or by leastGrain bytes.
@@ -43,8 +44,14 @@ func (m *Memory) SetCopies(n int64) { m.copies.Store(n) }
 // Copies returns what SetCopies has set.
 func (m *Memory) Copies() int64 { return m.copies.Load() }
 
+// AddBuffers adds to the bytes in clients' buffers, which are not in SetRest, and returns how many there are now.
+func (m *Memory) AddBuffers(n int64) int64 { return m.buffers.Add(n) }
+
+// Limited tells whether there is a limit.
+func (m *Memory) Limited() bool { return m.limit.Load() > 0 }
+
 // Rest returns what the node has in use beside the records of its shards.
-func (m *Memory) Rest() int64 { return m.rest.Load() + m.copies.Load() }
+func (m *Memory) Rest() int64 { return m.rest.Load() + m.copies.Load() + m.buffers.Load() }
 
 // Used returns what the node has in use, in bytes.
 func (m *Memory) Used() int64 { return m.shards.Load() + m.Rest() }
