@@ -70,8 +70,8 @@ func coveredCommands(files []*File) map[string]bool {
 
 // unsaid are the documented words of commands that no case says, with the reason.
 var unsaid = map[string]string{
-	"script debug yes":  "the next EVAL would begin a session of Redis's debugger",
-	"script debug sync": "the next EVAL would begin a session of Redis's debugger",
+	"script debug yes":  "the next EVAL begins a session of the debugger: apps.TestDebugger",
+	"script debug sync": "the next EVAL begins a session of the debugger: apps.TestDebugger",
 }
 
 // TestEveryOptionHasACase: of each option and choice that COMMAND DOCS has there is a case that says it.

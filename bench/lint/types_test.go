@@ -35,7 +35,7 @@ var largeTypes = map[string]size{
 	"coordinator/cluster.Options":   {21, 2},
 	"coordinator/saga.Call":         {16, 3},
 	"coordinator/saga.Coordinator":  {19, 49},
-	"coordinator/script.vm":         {19, 181},
+	"coordinator/script.vm":         {19, 180},
 	"gateway.Config":                {19, 1},
 	"gateway/netloop.loop":          {21, 20},
 	"gateway/peer.Net":              {18, 40},

@@ -190,6 +190,8 @@ func (c *Coordinator) advance() {
 	switch more := c.run.next(); {
 	case !more && (c.run.long || c.run.misled):
 		c.over = true
+	case !more && c.run.undo:
+		c.failure, c.over = ErrUndone, true
 	case !more:
 		c.phase, c.errs = concluding, 0
 	case c.run.ask != nil:

@@ -19,6 +19,7 @@ type run struct {
 	blocked *Blocked
 	hurries bool   // others wait for this goroutine
 	long    bool   // it was stopped, as it takes too long for this goroutine
+	undo    bool   // all that it has done is to be undone: see Proxy.Undo
 	final   []Step // which the shards carry out when they prepare: see Tx.Finish
 	replies bool   // to the final step is the end of out: see Tx.Last
 	copying

@@ -80,39 +80,50 @@ func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
 // InScript tells whether a script has called the command that runs now.
 func InScript(t *Tx) bool { return t.scripted }
 
-func runScript(t *Tx, what script.Request) {
-	n, ok := num.ParseInt(t.Args[2])
-	rest := t.Args[3:]
+// Complete gives a request what the command with these words says beside its code: keys, arguments, and whether it only reads.
+func Complete(req *script.Request, cmd *command.Info, args [][]byte) reply.Error {
+	n, ok := num.ParseInt(args[2])
+	rest := args[3:]
 	switch {
-	case !ok && what.Function != nil:
-		t.Out.Error(errKeysNumber)
-		return
+	case !ok && req.Function != nil:
+		return errKeysNumber
 	case !ok:
-		t.Out.Error(reply.ErrNotInteger)
-		return
+		return reply.ErrNotInteger
 	case n > int64(len(rest)):
-		t.Out.Error(errKeysTooMany)
-		return
+		return errKeysTooMany
 	case n < 0:
-		t.Out.Error(errKeysNegative)
-		return
+		return errKeysNegative
 	}
+	req.Keys, req.Args, req.ReadOnly = rest[:n], rest[n:], cmd.Flags&command.ReadOnly != 0
+	return ""
+}
+
+// beginScript makes t the transaction of a script, and returns the script's flags.
+func beginScript(t *Tx, what *script.Request) script.Flags {
 	if t.script == nil {
 		t.script = &scriptRun{}
 	}
 	req, caller := &t.script.req, &t.script.caller
-	*req = what
+	*req = *what
 	flags := declared(t.env.Scripts, req)
-	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: t.Cmd.Flags&command.ReadOnly != 0 || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
+	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
+	return flags
+}
+
+func runScript(t *Tx, what script.Request) {
+	if why := Complete(&what, t.Cmd, t.Args); why != "" {
+		t.Out.Error(why)
+		return
+	}
+	flags := beginScript(t, &what)
+	req, caller := &t.script.req, &t.script.caller
 	if t.Call.Gate != nil && !caller.readOnly {
 		if why := t.Call.Gate(withDeclared(0, flags) | command.Stale); why != "" {
 			t.Out.Error(why)
 			return
 		}
 	}
-	req.Seed = t.env.scriptSeed()
-	req.Keys, req.Args, req.Caller = rest[:n], rest[n:], caller
-	req.ReadOnly = t.Cmd.Flags&command.ReadOnly != 0
+	req.Seed, req.Caller = t.env.scriptSeed(), caller
 	if t.exec.hurried() {
 		req.MaxSteps, req.OutOfSteps = inlineSteps, tooLong
 		caller.began = t.env.Running.ticks.Load()

@@ -44,15 +44,21 @@ func (c *scriptCaller) denied(info *command.Info, args [][]byte) reply.Error {
 	return deniedInScript[d.Reason]
 }
 
-// CheckACL implements script.ACLChecker. Of a command with a wrong number of words only the name is checked.
+// CheckACL implements script.ACLChecker.
 func (c *scriptCaller) CheckACL(args [][]byte) (known, allowed bool) {
-	info, err := c.t.env.Table.Resolve(args)
-	switch user := c.t.Call.User; {
+	return Allows(c.t.env.Table, c.t.Call.User, args, &c.t.script.keys)
+}
+
+// Allows answers redis.acl_check_cmd for a user, nil: one who may do everything. Of a command with a wrong number of words
+// only the name is checked. keys is memory for the check.
+func Allows(table *command.Table, user *acl.User, args [][]byte, keys *[]command.KeyPos) (known, allowed bool) {
+	info, err := table.Resolve(args)
+	switch {
 	case info == nil || user == nil:
 		return info != nil, true
 	case err != "":
 		return true, user.MayRun(info, args)
 	default:
-		return true, user.Check(info, args, &c.t.script.keys).Reason == acl.Allowed
+		return true, user.Check(info, args, keys).Reason == acl.Allowed
 	}
 }

@@ -30,6 +30,7 @@ const (
 	anyChunk     chunkKind = iota // nothing: it looks up each global
 	libraryChunk                  // it has the globals of functions
 	scriptChunk                   // it has those of scripts, and what it returns is the reply
+	debugChunk                    // it has those of scripts, and tells the debugger of each statement
 )
 
 // syntaxError is a compiler's complaint, "chunk:line: text".
@@ -39,13 +40,13 @@ func (e syntaxError) Error() string { return string(e) }
 
 // compileScript turns a script's text into a cache entry; the error is a
 // reply.Error.
-func compileScript(sha, body string) (*compiled, error) {
+func compileScript(sha, body string, kind chunkKind) (*compiled, error) {
 	flags, rest, err := ReadShebang(body)
 	if err != nil {
 		return nil, err
 	}
 	c := &compiled{sha: sha, body: body, flags: flags}
-	c.proto, c.names, err = compileChunk(rest, scriptName, scriptChunk)
+	c.proto, c.names, err = compileChunk(rest, scriptName, kind)
 	if err != nil {
 		return nil, reply.Error("ERR Error compiling script (new function): " + oneLine(err.Error()))
 	}

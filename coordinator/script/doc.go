@@ -12,6 +12,9 @@
 // A Library is code and the names of its functions. An interpreter runs that code when
 // it first needs one of them (host.go).
 //
+// A script that is debugged is compiled with a call before each statement (rewrite_debug.go), in
+// which the debugger may stop (debug*.go).
+//
 // A run is bounded by a kill flag, a step budget and a memory limit (meter.go).
 // Ending a run, also by Abort, cannot be caught by the script. The package
 // has no goroutine, clock, file or global randomness.

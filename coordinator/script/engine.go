@@ -98,8 +98,7 @@ func (e *Engine) load(body []byte) (*compiled, error) {
 	if c := e.lookup(body); c != nil {
 		return c, nil
 	}
-	sum := sha1.Sum(body)
-	c, err := compileScript(hex.EncodeToString(sum[:]), string(body))
+	c, err := compileScript(shaOf(body), string(body), scriptChunk)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +106,12 @@ func (e *Engine) load(body []byte) (*compiled, error) {
 	defer e.mu.Unlock()
 	e.scripts[c.sha], e.bodies[c.body] = c, c
 	return c, nil
+}
+
+// shaOf returns the SHA1 of a text in hexadecimal.
+func shaOf(text []byte) string {
+	sum := sha1.Sum(text)
+	return hex.EncodeToString(sum[:])
 }
 
 // lookup finds a script by its text.
@@ -184,8 +189,7 @@ func (e *Engine) Generation() uint64 {
 // generation, and tells whether it has. One that was asked for before a Flush must not
 // come back after it.
 func (e *Engine) Share(body []byte, generation uint64) bool {
-	sum := sha1.Sum(body)
-	c, err := compileScript(hex.EncodeToString(sum[:]), string(body))
+	c, err := compileScript(shaOf(body), string(body), scriptChunk)
 	if err != nil {
 		return false
 	}

@@ -1,8 +1,6 @@
 package script
 
 import (
-	"crypto/sha1"
-	"encoding/hex"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
@@ -19,6 +17,7 @@ const (
 )
 
 func (m *vm) redisLibrary() *lua.LTable {
+	breakpoint, debug := debugFunctions(m)
 	t := m.table(library{
 		"call":               m.redisCall,
 		"pcall":              m.redisPcall,
@@ -30,8 +29,8 @@ func (m *vm) redisLibrary() *lua.LTable {
 		"set_repl":           m.redisSetRepl,
 		"acl_check_cmd":      m.redisCheckACL,
 		"replicate_commands": m.redisReplicateCommands,
-		"breakpoint":         m.redisBreakpoint,
-		"debug":              func(*lua.LState) int { return 0 },
+		"breakpoint":         breakpoint,
+		"debug":              debug,
 	})
 	for name, n := range map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": logWarning,
@@ -74,8 +73,7 @@ func (m *vm) redisSha1hex(L *lua.LState) int {
 		m.refuse(L, "wrong number of arguments")
 	}
 	s, _ := toText(L.Get(1))
-	sum := sha1.Sum(bytesOf(s))
-	L.Push(lua.LString(hex.EncodeToString(sum[:])))
+	L.Push(lua.LString(shaOf(bytesOf(s))))
 	return 1
 }
 
@@ -155,10 +153,5 @@ func (m *vm) redisCheckACL(L *lua.LState) int {
 
 func (m *vm) redisReplicateCommands(L *lua.LState) int {
 	L.Push(lua.LTrue)
-	return 1
-}
-
-func (m *vm) redisBreakpoint(L *lua.LState) int {
-	L.Push(lua.LFalse)
 	return 1
 }

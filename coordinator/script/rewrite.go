@@ -15,6 +15,7 @@ const (
 	helperKey    = hidden + "key"    // a computed key that is assigned to
 	helperDo     = hidden + "do"     // redis.call whose result is not wanted
 	helperReply  = hidden + "reply"  // redis.call whose result is the script's
+	helperStop   = hidden + "stop"   // a statement of a script that is debugged
 	hiddenTable  = hidden + "table"  // the table of such an assignment
 	hiddenSpare  = hidden + "spare"
 )
@@ -26,6 +27,7 @@ const maxConcat = 60
 type rewriter struct {
 	analysis
 	replies bool // a return statement here gives the script's reply
+	stops   int  // calls of helperStop so far
 }
 
 // rewriteChunk returns a chunk whose first function is the one of stmts.
@@ -47,6 +49,7 @@ func rewriteChunk(stmts []ast.Stmt, text, name string, kind chunkKind) (chunk []
 		plain:   make(map[*ast.LocalAssignStmt]bool),
 		outer:   make(map[*ast.IdentExpr]bool),
 		found:   make(varNames),
+		visible: make(map[ast.Stmt][]variable),
 		isLocal: localFunctions(text),
 	}}
 	w.block(stmts)
@@ -120,7 +123,7 @@ func boxes(names []string, decls []*binding, line int) (out []ast.Stmt) {
 func (w *rewriter) stmts(list []ast.Stmt) []ast.Stmt {
 	out := make([]ast.Stmt, 0, len(list))
 	for _, s := range list {
-		out = w.appendStmt(out, s)
+		out = w.appendStmt(append(out, w.stop(s.Line(), w.visible[s])...), s)
 	}
 	return out
 }
@@ -140,9 +143,9 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 		s.Stmts = w.stmts(s.Stmts)
 	case *ast.WhileStmt:
 		s.Condition = w.value(s.Condition)
-		s.Stmts = w.stmts(s.Stmts)
+		s.Stmts = w.loop(s, s.Stmts)
 	case *ast.RepeatStmt:
-		s.Stmts = w.stmts(s.Stmts)
+		s.Stmts = w.loop(s, s.Stmts)
 		s.Condition = w.value(s.Condition)
 	case *ast.IfStmt:
 		s.Condition = w.value(s.Condition)
@@ -151,10 +154,10 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 		s.Init = w.bound(s.Init, "initial value")
 		s.Limit = w.bound(s.Limit, "limit")
 		s.Step = w.bound(s.Step, "step")
-		s.Stmts = append(boxes([]string{s.Name}, w.decls[s], s.Line()), w.stmts(s.Stmts)...)
+		s.Stmts = append(boxes([]string{s.Name}, w.decls[s], s.Line()), w.loop(s, s.Stmts)...)
 	case *ast.GenericForStmt:
 		w.values(s.Exprs)
-		s.Stmts = append(boxes(s.Names, w.decls[s], s.Line()), w.stmts(s.Stmts)...)
+		s.Stmts = append(boxes(s.Names, w.decls[s], s.Line()), w.loop(s, s.Stmts)...)
 	case *ast.ReturnStmt:
 		w.values(s.Exprs)
 		if w.replies && len(s.Exprs) == 1 {

@@ -24,6 +24,7 @@ type analysis struct {
 	varargs bool                    // the main function uses "..."
 	outer   map[*ast.IdentExpr]bool // the name is an upvalue there
 	found   varNames
+	visible map[ast.Stmt][]variable // the locals before each statement, if the chunk is debugged
 }
 
 func (a *analysis) enter(n ast.PositionHolder) {
@@ -44,6 +45,9 @@ func (a *analysis) block(stmts []ast.Stmt) {
 func (a *analysis) stmt(s ast.Stmt) {
 	a.enter(s)
 	defer func() { a.depth-- }()
+	if a.kind == debugChunk {
+		a.visible[s] = a.locals()
+	}
 	switch s := s.(type) {
 	case *ast.AssignStmt:
 		a.assign(s)

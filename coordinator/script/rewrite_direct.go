@@ -23,7 +23,7 @@ const nameCall = "redis.call"
 
 // helperNames are all upvalues that a script's main function can have.
 func helperNames() []string {
-	names := []string{helperConcat, helperNumber, helperKey, helperDo, helperReply}
+	names := []string{helperConcat, helperNumber, helperKey, helperDo, helperReply, helperStop}
 	for _, name := range directNames {
 		names = append(names, hidden+name)
 	}

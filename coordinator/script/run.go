@@ -87,6 +87,14 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 		out.Error(err.(reply.Error))
 		return nil
 	}
+	m, pool := e.interpreter(req.Function != nil)
+	err = runOn(m, req, c, out)
+	pool.give(m)
+	return err
+}
+
+// runOn is Run with the code of the request and an interpreter.
+func runOn(m *vm, req *Request, c *compiled, out *reply.Writer) error {
 	name, flags := c.sha, c.flags
 	if f := req.Function; f != nil {
 		name, flags = f.Name, f.Flags
@@ -95,13 +103,11 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 		out.Error("ERR Can not execute a script with write flag using *_ro command.")
 		return nil
 	}
-	m, pool := e.interpreter(req.Function != nil)
 	start, errs := len(out.Buf), out.Errs
 	m.begin(req, c)
 	m.execute(c, name, out)
 	ended := m.ended
 	m.finish()
-	pool.give(m)
 	if isAbort(ended) {
 		out.Buf, out.Errs = out.Buf[:start], errs
 		return ended

@@ -85,6 +85,10 @@ func (m *vm) openHelpers() {
 		helperKey:    closed(m.L.NewFunction(m.checkKey)),
 		helperDo:     closed(m.L.NewFunction(m.redisDo)),
 		helperReply:  closed(m.L.NewFunction(m.redisReply)),
+		helperStop: closed(m.L.NewFunction(func(L *lua.LState) int {
+			debuggerOf(m).statement(L)
+			return 0
+		})),
 	}
 	for _, name := range directNames {
 		global, field, isField := strings.Cut(name, ".")

@@ -101,6 +101,7 @@ var Programs = slices.Concat(clusterPrograms, troupePrograms, laterPrograms, []s
 	{Row: &infoAllRow, Run: showInfo},
 	{Row: &infoNodeRow, Run: showInfo},
 	{Row: &infoSomeRow, Run: showInfo, Computes: true},
+	{Row: &debuggedRow, Run: serveDebugged, Computes: true},
 	{Row: &debugDigestRow, Run: debugDigest, Computes: true},
 	{Row: &debugObjectRow, Run: debugObject, Computes: true},
 })

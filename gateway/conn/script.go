@@ -131,8 +131,6 @@ var scriptLoadRow = command.Row{
 
 const (
 	errScriptFlushOption reply.Error = "ERR SCRIPT FLUSH only support SYNC|ASYNC option"
-	errScriptDebugWord   reply.Error = "ERR Use SCRIPT DEBUG YES/SYNC/NO"
-	errScriptNoDebugger  reply.Error = "ERR this version has no debugger for scripts: only SCRIPT DEBUG NO is possible"
 	errScriptNotBusy     reply.Error = "NOTBUSY No scripts in execution right now."
 	errScriptUnkillable  reply.Error = "UNKILLABLE Sorry the script already executed write commands against the dataset. " +
 		"You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
@@ -140,7 +138,8 @@ const (
 
 var scriptHelpLines = []string{
 	"DEBUG (YES|SYNC|NO)",
-	"    Chooses whether later scripts are debugged. Only NO is possible.",
+	"    Chooses whether the next script is debugged, as by redis-cli --ldb. With YES its changes",
+	"    are not kept. With SYNC they are, and its keys stay locked until it ends.",
 	"EXISTS <sha1> [<sha1> ...]",
 	"    For each SHA1, whether the server knows that script.",
 	"FLUSH [ASYNC|SYNC]",
@@ -153,15 +152,3 @@ var scriptHelpLines = []string{
 }
 
 func scriptHelp(_ *session.Session, r *session.LocalCall) { help(r, scriptHelpLines) }
-
-// scriptDebug answers truly that nothing is debugged.
-func scriptDebug(_ *session.Session, r *session.LocalCall) {
-	switch {
-	case is(r, 2, "no"):
-		r.Out.OK()
-	case is(r, 2, "yes"), is(r, 2, "sync"):
-		r.Out.Error(errScriptNoDebugger)
-	default:
-		r.Out.Error(errScriptDebugWord)
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/words"
 )
 
 // MONITOR is a subscription to the commands of clients: of all nodes or, at the port of a Redis Cluster, of this one. So
@@ -49,35 +50,16 @@ func monitor(s *session.Session, r *session.LocalCall) {
 }
 
 // Show implements session.Hub.
-func (h *Hub) Show(by *session.Session, db int, words [][]byte) {
+func (h *Hub) Show(by *session.Session, db int, args [][]byte) {
 	now, from, to := time.Now(), "lua", sender(h.server.Streams)
 	if by != nil {
 		from, to = by.Conn.Remote, h.senderOf(by)
 	}
 	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]", monitored, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
-	for _, word := range words {
-		line = appendQuoted(append(line, ' '), word)
+	for _, word := range args {
+		line = words.AppendQuoted(append(line, ' '), word)
 	}
 	h.send(topicEvent, commands, nil, append(line, "\r\n"...), nil, to)
-}
-
-// escapes are the letters of bytes that have one behind a backslash.
-var escapes = map[byte]byte{'\\': '\\', '"': '"', '\n': 'n', '\r': 'r', '\t': 't', '\a': 'a', '\b': 'b'}
-
-// appendQuoted appends a word in quotes, in visible ASCII characters.
-func appendQuoted(dst, word []byte) []byte {
-	dst = append(dst, '"')
-	for _, b := range word {
-		switch letter, special := escapes[b]; {
-		case special:
-			dst = append(dst, '\\', letter)
-		case b < ' ' || b > '~':
-			dst = fmt.Appendf(dst, `\x%02x`, b)
-		default:
-			dst = append(dst, b)
-		}
-	}
-	return append(dst, '"')
 }
 
 // local returns how many clients of this node want to hear from others.

@@ -60,6 +60,9 @@ func leave(s *Session) {
 	if s.Tracking != nil {
 		s.Server.Copies.Leave(s)
 	}
+	if s.Debugger != nil {
+		s.Debugger.End()
+	}
 }
 
 // clientOf returns what shards are to know of who sends the next command.

@@ -113,7 +113,7 @@ func (f *inflight) Emit() {
 func (f *inflight) mayOvertake(args [][]byte) bool {
 	s, r := f.s, &f.s.Replies
 	info, err := s.Server.Table.Resolve(args)
-	if err != "" ||
+	if err != "" || s.Debugger != nil ||
 		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.any() ||
 		r.len() >= maxInFlight || r.early+len(r.behind.Buf) >= maxEarly || f.dir != s.Server.Env.Where.Load() {
 		return false

@@ -109,7 +109,9 @@ func (s *Session) command(args [][]byte) {
 	start, errs := len(out.Buf), out.Errs
 	s.Replies.start, s.Replies.muted = start, s.Replies.Mode != ReplyOn
 	info, err := s.resolve(args)
-	if err != "" {
+	if s.Debugger != nil && debugged(s, info, args, err) {
+		info = nil
+	} else if err != "" {
 		s.refuse(info, err)
 		info = nil
 	} else if s.Server.Env.Monitored.Load() {

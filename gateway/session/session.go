@@ -51,13 +51,15 @@ type ConnSettings struct {
 	Subs     int
 	SubKinds [3]int
 	Monitors bool             // it sees the commands of all clients
+	Debugger Debugger         // nil: its scripts are not debugged
 	Link     *ReplicationLink // nil: it has nothing to do with replication. It is replaced, not changed.
 }
 
 // public is what other goroutines may read of a session.
 type public struct {
-	killed atomic.Bool
-	weight atomic.Int64 // ClientInfo.Bytes as far as clientMemory has it
+	killed   atomic.Bool
+	weight   atomic.Int64 // ClientInfo.Bytes as far as clientMemory has it
+	buffered atomic.Int64 // what the node's memory counts for its buffers, see countBuffers
 
 	mu      sync.Mutex
 	info    ClientInfo

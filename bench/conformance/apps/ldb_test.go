@@ -1,0 +1,108 @@
+package apps
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+// debuggedScript uses keys of all nodes, a function, and a variable that this shares.
+const debuggedScript = `local n = tonumber(ARGV[1])
+local t = {1, "two\n", {x = true}, 0.5}
+redis.call('MSET', 'a', n, 'b', 2, 'c', 3, 'd', 4)
+local add = function(key) n = redis.call('INCRBY', key, n) return n end
+redis.debug(t, nil, n)
+local sum = add('b')
+redis.breakpoint()
+redis.pcall('LPUSH', 'c', 1)
+local all = redis.call('MGET', KEYS[1], 'b', 'nothing')
+return {sum, all}`
+
+// debugSessions are what a user says to the debugger, with semicolons between commands.
+var debugSessions = []string{
+	"c;c",
+	"p;s;p;s;p t;p KEYS;p ARGV;p nothing;s;l;w;l 9 1;t;s;s;c;p n;p sum;s;s;s",
+	"b;b 3 9 99 x;b;b -3 -4;c;c;r GET b;r HSET h f 1;r HGETALL h;b 0;c",
+	"m;m 1;e string.rep('x', 100);m 0;e KEYS[1] .. 1;e local x = 1;e redis.call('INCR', 'e');r GET e;nonsense;r;c;c",
+	"s;s;s;a",
+}
+
+func connect(t *testing.T, port string) *wire.Conn {
+	c, err := wire.Dial("127.0.0.1:"+port, patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// say returns the reply to a command, or how the connection has failed.
+func say(c *wire.Conn, words ...string) string {
+	v, err := c.Do(patience, words...)
+	if err != nil {
+		return err.Error()
+	}
+	return v.Format() + "\n"
+}
+
+// debug returns the transcript of a session, and what is left of it.
+func debug(t *testing.T, port, mode, session string) string {
+	c, other := connect(t, port), connect(t, port)
+	said := say(other, "FLUSHALL") + say(c, "SCRIPT", "DEBUG", mode) + say(c, "EVALSHA", strings.Repeat("0", 40), "0") +
+		say(c, "EVAL", debuggedScript, "1", "a", "5")
+	for command := range strings.SplitSeq(session, ";") {
+		said += "> " + command + "\n" + say(c, strings.Fields(command)...)
+		if mode == "YES" { // nobody waits for the session, or sees it
+			said += say(other, "EXISTS", "a", "b", "c", "d", "e", "h")
+		}
+	}
+	for range 2 { // the script's reply, and the end of the connection
+		v, err := c.Read(patience)
+		if err != nil {
+			break
+		}
+		said += v.Format() + "\n"
+	}
+	return said + say(other, "MGET", "a", "b", "c", "d", "e")
+}
+
+func TestDebugger(t *testing.T) {
+	t.Parallel()
+	redis, troupe := servers(t)
+	for _, mode := range []string{"YES", "SYNC"} {
+		for _, session := range debugSessions {
+			if theirs, ours := debug(t, redis, mode, session), debug(t, troupe, mode, session); ours != theirs {
+				t.Errorf("%s %s: Troupe says\n%s\nredis-server says\n%s", mode, session, ours, theirs)
+			}
+		}
+	}
+	t.Run("redis-cli", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "script.lua")
+		if err := os.WriteFile(file, []byte(debuggedScript), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cmd := exec.CommandContext(t.Context(), "redis-cli", "-p", troupe, "--ldb", "--eval", file, "a", ",", "5")
+		cmd.Stdin = strings.NewReader("help\nc\np sum\nc\n")
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "<value> 7") || !strings.Contains(string(out), "session ended") {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+	t.Run("a client that goes leaves nothing", func(t *testing.T) {
+		for _, last := range []string{"redis.breakpoint() return 1", "while true do end"} {
+			c := connect(t, troupe)
+			say(c, "SCRIPT", "DEBUG", "SYNC")
+			say(c, "EVAL", "redis.call('MSET', 'x', 1, 'y', 1, 'z', 1) "+last, "0")
+			if got := say(c, "c"); !strings.Contains(got, "Stopped at 1") {
+				t.Error(got)
+			}
+			c.Close()
+			if got := say(connect(t, troupe), "DEL", "x", "y", "z"); got != ":0\n" {
+				t.Error(got)
+			}
+		}
+	})
+}

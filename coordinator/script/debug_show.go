@@ -1,0 +1,160 @@
+package script
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/reply"
+	quoting "github.com/troupedb/troupe/shard/words"
+	lua "github.com/yuin/gopher-lua"
+)
+
+const (
+	// usualMaxLen is how many bytes of a value or reply the debugger shows, and leastMaxLen the least that can be asked for.
+	usualMaxLen = 256
+	leastMaxLen = 60
+	// maxLog is about how many bytes it shows from one prompt to the next, and of one value.
+	maxLog = 16 << 20
+	// maxShownDepth is how deep it looks into tables, and maxShownWords how many words of a command it shows.
+	maxShownDepth = 10
+	maxShownWords = 10
+)
+
+// Log has the lines that the debugger shows next.
+type Log struct {
+	lines  []string
+	bytes  int
+	maxLen int  // 0: as usual, -1: values are not trimmed
+	hinted bool // the user knows of maxlen
+}
+
+// Add adds lines.
+func (l *Log) Add(lines ...string) {
+	for _, line := range lines {
+		if l.bytes > maxLog {
+			return
+		}
+		if l.bytes += len(line) + 1; l.bytes > maxLog {
+			line = "<hint> There is too much to show: the rest is left out."
+		}
+		l.lines = append(l.lines, strings.NewReplacer("\r", " ", "\n", " ").Replace(line))
+	}
+}
+
+// Take returns the lines, none of which has a line end, and forgets them.
+func (l *Log) Take() (lines []string) {
+	lines, l.lines, l.bytes = l.lines, nil, 0
+	return lines
+}
+
+func (l *Log) limit() int { return cmp.Or(l.maxLen, usualMaxLen) }
+
+func (l *Log) addTrimmed(line []byte) {
+	if l.maxLen < 0 || len(line) <= l.limit() {
+		l.Add(string(line))
+		return
+	}
+	if l.Add(string(line[:l.limit()]) + " ..."); !l.hinted {
+		l.hinted = true
+		l.Add("<hint> The above reply was trimmed. Use 'maxlen 0' to disable trimming.")
+	}
+}
+
+func (l *Log) setMaxLen(args []string) {
+	if len(args) == 1 {
+		l.hinted, l.maxLen = true, -1
+		if n := number(args, 0, 0); n != 0 {
+			l.maxLen = max(n, leastMaxLen)
+		}
+	}
+	if l.maxLen < 0 {
+		l.Add("<value> replies are unlimited.")
+	} else {
+		l.Add(fmt.Sprintf("<value> replies are truncated at %d bytes.", l.limit()))
+	}
+}
+
+func showCall(args [][]byte) string {
+	text := []byte("<redis>")
+	for i, word := range args {
+		if i == maxShownWords {
+			return fmt.Sprintf("%s ... (%d more)", text, len(args)-i)
+		}
+		text = append(append(text, ' '), word...)
+	}
+	return string(text)
+}
+
+// showReply appends the first reply in b as the debugger shows it, and returns the rest of b.
+func showReply(text, b []byte) (shown, rest []byte) {
+	v, rest := reply.Parse(b)
+	switch {
+	case v.Kind == '_':
+		return append(text, "(null)"...), rest
+	case v.Null():
+		return append(text, "NULL"...), rest
+	case v.Kind == ':':
+		return strconv.AppendInt(text, v.Int, 10), rest
+	case v.Kind == '+', v.Kind == '-':
+		return quoting.AppendQuoted(text, append([]byte{v.Kind}, v.Bulk...)), rest
+	case v.Kind == '#' && v.Bulk[0] == 't':
+		return append(text, "#true"...), rest
+	case v.Kind == '#':
+		return append(text, "#false"...), rest
+	case v.Kind == ',':
+		return fmt.Appendf(text, "(double) %s", v.Bulk), rest
+	}
+	brackets, ok := map[byte][2]string{'*': {"[", "]"}, '~': {"~(", ")"}, '%': {"{", "}"}}[v.Kind]
+	if !ok {
+		return quoting.AppendQuoted(text, v.Bulk), rest
+	}
+	text = append(text, brackets[0]...)
+	for i := range v.Len {
+		if v.Kind == '%' && i%2 == 1 {
+			text = append(text, " => "...)
+		} else if i > 0 {
+			text = append(text, ',')
+		}
+		text, rest = showReply(text, rest)
+	}
+	return append(text, brackets[1]...), rest
+}
+
+// showValue appends a value as the debugger shows it.
+func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
+	if depth == maxShownDepth {
+		return append(text, "<max recursion level reached! Nested table?>"...)
+	}
+	switch v := v.(type) {
+	case lua.LString:
+		return quoting.AppendQuoted(text, bytesOf(string(v[:min(len(v), maxLog)])))
+	case lua.LNumber:
+		return appendG(text, float64(v), 6, false)
+	case lua.LBool, *lua.LNilType:
+		return append(text, v.String()...)
+	case *lua.LTable:
+		return showTable(text, m, m.reading(v), depth)
+	}
+	return fmt.Appendf(text, `"%s@%p"`, v.Type(), v)
+}
+
+func showTable(text []byte, m *vm, t *lua.LTable, depth int) []byte {
+	array, n := true, 0
+	for k, _ := t.Next(lua.LNil); array && k != lua.LNil; k, _ = t.Next(k) {
+		n++
+		array = k == lua.LNumber(n)
+	}
+	text = append(text, '{')
+	for k, v := t.Next(lua.LNil); k != lua.LNil && len(text) < maxLog; {
+		if !array {
+			text = append(showValue(append(text, '['), m, k, depth+1), "]="...)
+		}
+		text = showValue(text, m, v, depth+1)
+		if k, v = t.Next(k); k != lua.LNil {
+			text = append(text, "; "...)
+		}
+	}
+	return append(text, '}')
+}

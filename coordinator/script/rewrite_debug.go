@@ -1,0 +1,59 @@
+package script
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/yuin/gopher-lua/ast"
+)
+
+// maxShownLocals is how many local variables of a function the debugger knows, the latest: each takes two registers
+// more, of which a function has 200.
+const maxShownLocals = 32
+
+// variable is a local variable by its name.
+type variable struct {
+	name string
+	*binding
+}
+
+// locals returns the variables of the present function that a statement here can name.
+func (s *scopes) locals() (visible []variable) {
+	for i := len(s.names) - 1; i >= 0 && s.bindings[i].fn == s.fn && len(visible) < maxShownLocals; i-- {
+		if !slices.ContainsFunc(visible, func(v variable) bool { return v.name == s.names[i] }) {
+			visible = append(visible, variable{s.names[i], s.bindings[i]})
+		}
+	}
+	slices.Reverse(visible)
+	return visible
+}
+
+// stop returns the call that tells the debugger of a statement on a line: with the number of this call in the text, and
+// the names and values of the locals. It returns none if the chunk is not debugged.
+func (w *rewriter) stop(line int, locals []variable) []ast.Stmt {
+	if w.kind != debugChunk {
+		return nil
+	}
+	w.stops++
+	args := []ast.Expr{&ast.NumberExpr{Value: strconv.Itoa(w.stops)}}
+	for _, v := range locals {
+		var value ast.Expr = ident(v.name, line)
+		if v.boxed() {
+			value = cell(ident(v.name, line))
+		}
+		args = append(args, &ast.StringExpr{Value: v.name}, value)
+	}
+	s := &ast.FuncCallStmt{Expr: call(helperStop, line, args...)}
+	s.SetLine(line)
+	s.SetLastLine(line)
+	return []ast.Stmt{s}
+}
+
+// loop rewrites the body of a loop. The debugger stops at the loop's own line before each round, also if the body is empty.
+func (w *rewriter) loop(s ast.Stmt, body []ast.Stmt) []ast.Stmt {
+	var locals []variable
+	if len(body) > 0 {
+		locals = w.visible[body[0]]
+	}
+	return append(w.stop(s.Line(), locals), w.stmts(body)...)
+}

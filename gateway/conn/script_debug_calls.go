@@ -1,0 +1,160 @@
+package conn
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/words"
+)
+
+var debuggedRow = command.Row{
+	Name: "~debugged", Number: 601, Group: command.GroupScripting, Arity: 1, Flags: command.Internal, Route: command.RouteSaga,
+}
+
+// maxDebuggedBytes bounds the words and replies that a debugged script remembers of its commands.
+const maxDebuggedBytes = 64 << 20
+
+const (
+	errDebuggedTooMuch reply.Error = "ERR The script calls more commands than the debugger can remember; nothing was done"
+	errDebuggedChanged reply.Error = "ERR The script had to give way to another command, and would not run the same way again; nothing was done"
+
+	hintRepeated = "<hint> The script's writes are undone at each stop and repeated, and one had another result this time: " +
+		"it depends on time or chance, or on keys that others have changed. SCRIPT DEBUG SYNC repeats nothing."
+)
+
+// debuggedCalls carries out the commands of a debugged script, in a saga that waits for them one by one.
+//
+// Where Redis forks, the saga is undone at each stop, so that it holds no key while a person thinks; the next one begins
+// with the writes so far. With SYNC there is one saga, which is committed at the end.
+//
+// The script's goroutine and the saga's use it in turns.
+type debuggedCalls struct {
+	*debugger
+	env  *saga.Env
+	db   int
+	user *acl.User
+	req  script.Request
+	log  script.Log
+
+	history []debuggedCall // what a saga begins with
+	bytes   int            // of history
+	next    *debuggedCall  // what it does after that, nil: it ends
+	commits bool           // when it ends
+	differs bool           // a command of history has had another reply
+	saga    *debuggedSaga  // nil: none is under way
+}
+
+type debuggedCall struct {
+	args [][]byte
+	out  reply.Writer
+}
+
+// size returns about how many bytes the call takes.
+func (c *debuggedCall) size() int {
+	const overhead = 32
+	n := overhead + len(c.out.Buf)
+	for _, word := range c.args {
+		n += overhead + len(word)
+	}
+	return n
+}
+
+// debuggedSaga is how the script and one of its sagas take turns.
+type debuggedSaga struct {
+	out     reply.Writer
+	proceed chan struct{} // the script has set next
+	served  chan bool     // the saga has carried that out; false: it has ended, and out says how
+}
+
+// Call implements script.Caller.
+func (c *debuggedCalls) Call(args [][]byte, w *reply.Writer, _ bool) {
+	call, differed := &debuggedCall{args: words.Clone(args), out: reply.Writer{Proto: w.Proto}}, c.differs
+	if !c.ask(call) {
+		panic(script.Abort{Reason: c.failure()})
+	}
+	if c.differs && !differed {
+		c.log.Add(hintRepeated)
+	}
+	if w.Raw(call.out.Buf); c.bytes > maxDebuggedBytes {
+		panic(script.Abort{Reason: errors.New(string(errDebuggedTooMuch))})
+	}
+}
+
+// CheckACL implements script.ACLChecker.
+func (c *debuggedCalls) CheckACL(args [][]byte) (known, allowed bool) {
+	return saga.Allows(c.env.Table, c.user, args, new([]command.KeyPos))
+}
+
+// ask gives the saga its next command, or nil for its end, and waits. It begins one if there is none, and returns false if
+// that has ended.
+func (c *debuggedCalls) ask(call *debuggedCall) bool {
+	if c.next = call; c.saga != nil {
+		c.saga.proceed <- struct{}{}
+		return <-c.saga.served
+	}
+	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
+	c.saga = s
+	c.turn.submit(&saga.Call{Cmd: c.env.Find(debuggedRow.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
+	return <-s.served
+}
+
+// failure forgets the saga, which has ended, and returns why it has not committed, or nil.
+func (c *debuggedCalls) failure() error {
+	v, _ := reply.Parse(c.saga.out.Buf)
+	switch c.saga = nil; {
+	case !v.IsError():
+		return nil
+	case c.keeps && c.differs:
+		return errors.New(string(errDebuggedChanged))
+	}
+	return errors.New(string(v.Bulk))
+}
+
+// undo undoes the saga, if there is one.
+func (c *debuggedCalls) undo() {
+	if c.saga != nil {
+		c.ask(nil)
+		c.saga = nil
+	}
+}
+
+// end ends the saga after the script, which was aborted if there is an error. It returns why nothing is kept that should be.
+func (c *debuggedCalls) end(aborted error) error {
+	if c.commits = aborted == nil && c.keeps && !c.gone.Load(); !c.commits || c.saga == nil {
+		c.undo()
+		return errors.Unwrap(aborted)
+	}
+	c.ask(nil)
+	return c.failure()
+}
+
+// serveDebugged is the program of a debugged script's saga. Like any it may be stopped at a step, and run again.
+func serveDebugged(t *saga.Tx) {
+	c := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
+	s, proxy := c.saga, saga.NewProxy(t, &c.req)
+	for _, call := range c.history {
+		again := reply.Writer{Proto: call.out.Proto}
+		proxy.Call(call.args, &again)
+		c.differs = c.differs || !bytes.Equal(again.Buf, call.out.Buf)
+	}
+	for c.next != nil && !(c.keeps && c.differs) {
+		call := c.next
+		call.out.Buf = nil
+		proxy.Call(call.args, &call.out)
+		if info, _ := c.env.Table.Resolve(call.args); c.keeps || info != nil && info.Flags&command.ReadOnly == 0 {
+			c.history = append(c.history, *call)
+			c.bytes += call.size()
+		}
+		s.served <- true
+		<-s.proceed
+	}
+	if t.Out.OK(); !c.commits || c.differs {
+		proxy.Undo()
+	}
+}
