@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -72,8 +73,9 @@ func (m *member) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 
 // startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
 func startPartners(g *Gateway, cfg *Config) {
+	disk := g.storage.power.join(g)
 	g.storage.partners = partner.New(partner.Options{
-		Disk:    g.storage.power.join(g),
+		Disk:    disk,
 		Catalog: g.member, Log: g.storage.log, Where: g.Node.Env.Where, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
 			return peer.DialLog(ctx, g.streams, m)
@@ -82,7 +84,9 @@ func startPartners(g *Gateway, cfg *Config) {
 			if cfg.OwnProcs {
 				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 			}
-			d, err := netloop.New(netloop.Options{Loops: 1, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs}, partner.Handler{}, func() int { return 0 })
+			quick := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always } // else they wait for the disk
+			o := netloop.Options{Loops: 1, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Host: g.driver, Quick: quick}
+			d, err := netloop.New(o, partner.Handler{}, func() int { return 0 })
 			if err != nil { // the system has no more files, say
 				g.log.Warn("the links to partners have no event loop, and take more time", "error", err)
 				d = netloop.NewPortable(netloop.Options{}, partner.Handler{}, func() int { return 0 })

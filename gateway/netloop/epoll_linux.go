@@ -31,6 +31,7 @@ type Epoll struct {
 	gate      Gate
 	done      sync.WaitGroup
 	shortage  Shortage
+	hosting   hosting
 }
 
 // NewEpoll starts event loops. keepAlive gives the TCP keepalive of new connections in
@@ -49,7 +50,11 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	}
 	for _, l := range d.loops {
 		d.done.Add(1)
-		go l.run()
+		if g := newGuest(l, &o); g != nil {
+			go g.run()
+		} else {
+			go l.run()
+		}
 	}
 	return d, nil
 }
@@ -254,27 +259,39 @@ func (l *loop) post(f func()) bool {
 	return true
 }
 
-// run runs the loop's turns. Posted functions come first: a message that was posted before a client
-// sent its next command is sent before that command is answered.
+// run runs the loop's turns.
 func (l *loop) run() {
 	defer l.driver.done.Done()
+	step := func() {}
+	if len(l.driver.loops) == 1 {
+		step = l.driver.hosting.step
+	}
 	for !l.stopping {
 		n := l.wait()
-		l.runPosted()
-		for i := 0; i < n; {
-			if together := l.arrived(l.events[i:n]); together > 0 {
-				i += together
-				continue
-			}
-			l.event(&l.events[i])
-			i++
-		}
-		l.runAgain()
-		l.runPosted()
-		mayYield := l.driver.handler.Turn(l.worker)
-		l.yielder.mayYield = l.letGo() && mayYield
+		step()
+		l.turn(n)
+		step()
 	}
+	step()
 	l.shutdown()
+}
+
+// turn handles the first n events. Posted functions come first: a message that was posted before a client
+// sent its next command is sent before that command is answered.
+func (l *loop) turn(n int) {
+	l.runPosted()
+	for i := 0; i < n; {
+		if together := l.arrived(l.events[i:n]); together > 0 {
+			i += together
+			continue
+		}
+		l.event(&l.events[i])
+		i++
+	}
+	l.runAgain()
+	l.runPosted()
+	mayYield := l.driver.handler.Turn(l.worker)
+	l.yielder.mayYield = l.letGo() && mayYield
 }
 
 // wait blocks until something is ready, unless there is work left.
@@ -326,6 +343,9 @@ func (l *loop) event(ev *unix.EpollEvent) {
 		if from.fd == int(ev.Fd) {
 			l.accept(from)
 		}
+	}
+	if g := l.driver.hosting.guest.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
+		g.visit()
 	}
 }
 
