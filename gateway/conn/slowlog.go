@@ -145,8 +145,9 @@ func writeSlow(w *reply.Writer, c *session.SlowCommand) {
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
 	w.Int(c.Took)
-	w.Array(len(c.Args))
-	for _, word := range c.Args {
+	shown := c.Args.Words()
+	w.Array(len(shown))
+	for _, word := range shown {
 		w.Bulk(word)
 	}
 	w.BulkString(c.Client)
@@ -165,17 +166,17 @@ func slowlogGetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	list := srv.Calls.Slow.Latest(n)
 	values := 0
 	for i := range list {
-		values += slowFields + len(list[i].Args)
+		values += slowFields + len(list[i].Args.Words())
 	}
 	w.Array(values)
 	for i := range list {
-		c := &list[i]
-		for _, n := range []int64{int64(c.ID), c.Began, c.Took, int64(len(c.Args))} {
+		c, shown := &list[i], list[i].Args.Words()
+		for _, n := range []int64{int64(c.ID), c.Began, c.Took, int64(len(shown))} {
 			w.Int(n)
 		}
 		w.BulkString(c.Client)
 		w.BulkString(c.Name)
-		for _, word := range c.Args {
+		for _, word := range shown {
 			w.Bulk(word)
 		}
 	}
@@ -192,7 +193,7 @@ func readSlow(answer []byte) (list []session.SlowCommand) {
 		}
 		words := values[slowFields:][:values[3].Int]
 		for i := range words {
-			c.Args = append(c.Args, words[i].Bulk)
+			c.Args = c.Args.Add(words[i].Bulk)
 		}
 		list, values = append(list, c), values[slowFields+len(words):]
 	}

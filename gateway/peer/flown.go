@@ -1,11 +1,13 @@
 package peer
 
+import "slices"
+
 // flown are frames that were sent, for as long as replies to requests among them are awaited. If the stream breaks, what only
 // reads can be asked again. They are kept only where that is of use: in a cluster with copies.
 type flown struct {
 	batches []batch // the oldest first
 	bytes   int
-	spare   []byte
+	spare   [][]byte // at most maxSpareBatches
 }
 
 // batch is what was sent at once.
@@ -17,23 +19,30 @@ type batch struct {
 // maxFlown is how many bytes of sent frames a stream keeps. What is older cannot be asked again.
 const maxFlown = 1 << 20
 
+// maxSpareBatches is how many buffers of answered batches are used again: one reply of the peer often ends several.
+const maxSpareBatches = 8
+
 // keep takes frames that were sent, and returns a buffer for the next ones.
 func (f *flown) keep(frames []byte, a *asked) []byte {
-	for len(f.batches) > 0 && (f.batches[0].next <= a.first || f.bytes > maxFlown) {
-		b := f.batches[0].frames
-		f.bytes -= len(b)
-		f.batches = f.batches[1:]
-		if cap(b) <= maxFlown/4 {
-			f.spare = b[:0]
+	over := 0
+	for ; over < len(f.batches) && (f.batches[over].next <= a.first || f.bytes > maxFlown); over++ {
+		b := f.batches[over].frames
+		if f.bytes -= len(b); cap(b) <= maxFlown/4 && len(f.spare) < maxSpareBatches {
+			f.spare = append(f.spare, b[:0])
 		}
 	}
-	if a.len() == 0 || len(frames) > maxFlown {
+	f.batches = slices.Delete(f.batches, 0, over)
+	if a.len() == 0 || len(frames) == 0 || len(frames) > maxFlown {
 		return frames[:0]
 	}
 	f.batches = append(f.batches, batch{frames, a.next})
 	f.bytes += len(frames)
-	b := f.spare
-	f.spare = nil
+	last := len(f.spare) - 1
+	if last < 0 {
+		return nil
+	}
+	b := f.spare[last]
+	f.spare = slices.Delete(f.spare, last, last+1)
 	return b
 }
 

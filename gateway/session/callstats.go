@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/words"
 )
 
 // Statistics by command. A loop counts in plain numbers and adds them to the node's totals once a
@@ -158,9 +159,9 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.w.count(info)
 		return
 	}
-	var large [][]byte // a shard may take over large words, so that they are gone when the command has ended
+	var large words.Packed // a shard may take over large words, so that they are gone when the command has ended
 	if all && len(s.input.extents) > 0 {
-		large = logged(info, args)
+		large = logged(nil, info, args)
 	}
 	ticket, start := s.Replies.next(), time.Now()
 	s.w.began = start
@@ -172,11 +173,11 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.w.hot.note(info, args, took)
 	}
 	if all && info.Flags&command.SkipSlowlog == 0 {
-		s.router.timed(ticket, start, took, func() [][]byte {
+		s.router.timed(ticket, start, took, func(to words.Packed) words.Packed {
 			if large != nil {
-				return large
+				return append(to, large...)
 			}
-			return logged(info, args)
+			return logged(to, info, args)
 		})
 	}
 }

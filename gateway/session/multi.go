@@ -141,7 +141,7 @@ func exec(s *Session, r *LocalCall) {
 			t.countFailed(out.Buf)
 		}
 		if s.input.settings.Slow.timed() {
-			s.router.answered(&timing{start: start, args: q.logged()})
+			s.router.answered(&timing{start: start, args: q.logged(nil)})
 		}
 		if len(later) == 0 {
 			s.Conn.W.Raw(out.Buf)

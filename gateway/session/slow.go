@@ -1,10 +1,10 @@
 package session
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -48,7 +48,7 @@ func (l *SlowLimits) timed() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
 // timing is a command that has begun and is not answered yet.
 type timing struct {
 	start time.Time
-	args  [][]byte      // as SLOWLOG shows them, nil: it does not want the command
+	args  words.Packed  // as SLOWLOG shows them, empty: it does not want the command
 	info  *command.Info // nil: its statistics do not want it
 	calls uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
 	took  time.Duration // if it was answered before that
@@ -68,17 +68,17 @@ func (r *router) awaited(ticket uint64, start time.Time) *timing {
 		if *t = r.s.w.calls.free.take(); *t == nil {
 			*t = &timing{}
 		}
-		**t = timing{start: start}
+		**t = timing{start: start, args: (*t).args[:0]}
 	}
 	return *t
 }
 
-// timed gives SLOWLOG a command that was dispatched. shown returns its words as the log shows them.
-func (r *router) timed(ticket uint64, start time.Time, took time.Duration, shown func() [][]byte) {
+// timed gives SLOWLOG a command that was dispatched. shown appends its words as the log shows them.
+func (r *router) timed(ticket uint64, start time.Time, took time.Duration, shown func(words.Packed) words.Packed) {
 	if t := r.awaited(ticket, start); t != nil {
-		t.args = shown()
+		t.args = shown(t.args[:0])
 	} else if r.slow(took) {
-		r.logSlow(start, took, shown())
+		r.logSlow(start, took, shown(nil))
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *router) answered(t *timing) {
 		return
 	}
 	took := max(time.Since(t.start)-t.idle, 1)
-	if t.args != nil && r.slow(took) {
+	if len(t.args) > 0 && r.slow(took) {
 		r.logSlow(t.start, took, t.args)
 	}
 	if t.info != nil && t.calls == 0 {
@@ -115,7 +115,7 @@ func (r *router) slow(took time.Duration) bool {
 	return l.Micros >= 0 && took.Microseconds() >= l.Micros
 }
 
-func (r *router) logSlow(start time.Time, took time.Duration, shown [][]byte) {
+func (r *router) logSlow(start time.Time, took time.Duration, shown words.Packed) {
 	s := r.s
 	s.Server.Calls.Slow.add(SlowCommand{
 		ID: s.Server.newClientID(), Began: start.UnixMicro(), Took: took.Microseconds(),
@@ -128,7 +128,7 @@ type SlowCommand struct {
 	ID           uint64 // no other entry of the cluster has it, and later ones of the node have larger ones
 	Began        int64  // Unix microseconds
 	Took         int64  // microseconds
-	Args         [][]byte
+	Args         words.Packed
 	Client, Name string // its address, and as CLIENT SETNAME has it
 }
 
@@ -138,9 +138,16 @@ type SlowLog struct {
 	list []SlowCommand // in the order in which they ended
 }
 
+// add adds an entry, with a copy of its words. Under overload every command is slow, so that takes the memory of the
+// entry which it pushes out.
 func (l *SlowLog) add(c SlowCommand, most int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var memory words.Packed
+	if n := int64(len(l.list)); n > 0 && n >= most {
+		memory = l.list[0].Args[:0]
+	}
+	c.Args = append(memory, c.Args...)
 	l.list = append(l.list, c)
 	if over := int64(len(l.list)) - most; over > 0 {
 		clear(l.list[:over])
@@ -157,7 +164,9 @@ func (l *SlowLog) Latest(n int64) []SlowCommand {
 	}
 	latest := make([]SlowCommand, 0, n)
 	for i := range int(n) {
-		latest = append(latest, l.list[len(l.list)-1-i])
+		c := l.list[len(l.list)-1-i]
+		c.Args = slices.Clone(c.Args)
+		latest = append(latest, c)
 	}
 	return latest
 }
@@ -192,25 +201,29 @@ var secrets = map[string]map[string]int{
 	"troupe|import": {"look": 1, "start": 1, "data": 1},
 }
 
-// logged returns a copy of a command's words as the log shows them: shortened, and without passwords.
-func logged(info *command.Info, args [][]byte) [][]byte {
-	shown := redacted(info, args[:min(len(args), loggedWords)])
-	for i, word := range shown {
-		shown[i] = shorten(word)
+// logged appends a command's words as the log shows them: shortened, and without passwords.
+func logged(to words.Packed, info *command.Info, args [][]byte) words.Packed {
+	for i, word := range redacted(info, args[:min(len(args), loggedWords)]) {
+		switch {
+		case i == loggedWords-1 && len(args) > loggedWords:
+			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
+		case len(word) > loggedBytes:
+			var more [32]byte
+			to = to.Add(word[:loggedBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(word)-loggedBytes), 10), []byte(" more bytes)"))
+		default:
+			to = to.Add(word)
+		}
 	}
-	if more := len(args) - loggedWords; more > 0 {
-		shown[loggedWords-1] = fmt.Appendf(nil, "... (%d more arguments)", more+1)
-	}
-	return words.Clone(shown)
+	return to
 }
 
-// redacted returns a command's words without passwords.
+// redacted returns a command's words without passwords: args itself, if it has none.
 func redacted(info *command.Info, args [][]byte) [][]byte {
-	shown := slices.Clone(args)
 	behind := secrets[info.FullName]
 	if behind == nil {
-		return shown
+		return args
 	}
+	shown := slices.Clone(args)
 	for i, word := range shown {
 		for at := range min(behind[strings.ToLower(string(word))], len(shown)-i-1) {
 			shown[i+1+at] = []byte("(redacted)")
@@ -219,30 +232,34 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 	return shown
 }
 
-// logged returns the only command of a transaction, or EXEC and each command as one word.
-func (q *queue) logged() [][]byte {
+// logged appends the only command of a transaction, or EXEC and each command as one word.
+func (q *queue) logged(to words.Packed) words.Packed {
 	if len(q.commands) == 1 {
-		return logged(q.commands[0].Cmd, q.commands[0].Args)
+		return logged(to, q.commands[0].Cmd, q.commands[0].Args)
 	}
-	all := [][]byte{[]byte("EXEC")}
+	var few [8][]byte
+	all := append(few[:0], []byte("EXEC"))
 	for i := range q.commands[:min(len(q.commands), loggedWords)] {
 		c := &q.commands[i]
-		all = append(all, bytes.Join(logged(c.Cmd, c.Args), []byte(" ")))
+		all = append(all, spaced(logged(to[len(to):], c.Cmd, c.Args))) // in memory that is free until the end
 	}
 	for range len(q.commands) - loggedWords {
 		all = append(all, nil) // only their number is shown
 	}
-	return logged(&command.Info{}, all)
+	return logged(to, &command.Info{}, all)
 }
 
-func shorten(word []byte) []byte {
-	if more := len(word) - loggedBytes; more > 0 {
-		return fmt.Appendf(nil, "%s... (%d more bytes)", word[:loggedBytes], more)
+// spaced returns words with spaces between them.
+func spaced(shown words.Packed) []byte {
+	text := make([]byte, 0, len(shown))
+	for word := []byte(nil); len(shown) > 0; {
+		word, shown = shown.Next()
+		text = append(append(text, word...), ' ')
 	}
-	return word
+	return text[:len(text)-1]
 }
 
 // LogLine returns a command as one line for a log: shortened, and without passwords.
 func LogLine(info *command.Info, args [][]byte) string {
-	return string(bytes.Join(logged(info, args), []byte(" ")))
+	return string(spaced(logged(nil, info, args)))
 }

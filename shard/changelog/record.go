@@ -62,6 +62,7 @@ type Record struct {
 	About []byte // of a prepared saga, see Log.Prepare
 	End   int    // where it ends in the records
 	parts []byte
+	part  Part // memory for Parts
 }
 
 // Part has the changes of a record on one shard.
@@ -140,13 +141,13 @@ func (r *Record) parseSaga(ofOther bool) bool {
 
 // Parts calls f with each part of the record. It is valid during the call.
 func (r *Record) Parts(f func(p *Part) error) error {
-	var p Part
+	p := &r.part
 	for rest := r.parts; len(rest) > 0; {
 		var ok bool
 		if rest, ok = p.parse(rest); !ok {
 			return errRecord
 		}
-		if err := f(&p); err != nil {
+		if err := f(p); err != nil {
 			return err
 		}
 	}

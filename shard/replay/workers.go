@@ -86,7 +86,7 @@ func (w *worker) do(c *change) {
 	default:
 		c.to.KS.Advance(c.time)
 		if err := c.to.Apply(c.ops); err != nil {
-			w.err.Store(&err)
+			w.err.Store(new(err))
 		}
 		c.to.weigh(w.used)
 	}
