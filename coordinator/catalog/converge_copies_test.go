@@ -44,7 +44,6 @@ func (s *standby) get(shard int, at *directory.Assignment) int {
 type partner struct {
 	to          *process
 	incarnation uint64
-	since       uint64         // which entry was the last when it began to get the log
 	has         map[int]uint64 // shards, with their epochs
 	gate        bool           // nothing is acknowledged that it does not have, as the catalog may count it
 	leaves      bool           // its link is broken, or it is not needed
@@ -90,10 +89,10 @@ func (w *clusterWorld) pass(p *process, of directory.Process, shard int, at *dir
 	}
 }
 
-// arrive gives the data of a move to the partners that have followed it from its beginning.
+// arrive gives the data of a move to the partners that get the log now.
 func (w *clusterWorld) arrive(p *process, of directory.Process, move uint64, data int) {
 	for _, t := range p.theirs {
-		if t.there(w.now) && t.since < move {
+		if t.there(w.now) {
 			t.standby(of).arriving[move] = data
 		}
 	}
@@ -127,7 +126,7 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 		at := directory.Copy{Member: n, Process: other.Process}
 		if wanted[at] = true; p.theirs[at] == nil && to != nil {
 			delete(to.partners.standby, m.Process) // from an earlier link
-			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, since: w.s.Applied(), has: map[int]uint64{}}
+			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, has: map[int]uint64{}}
 		}
 		ready = ready && m.Copied(&other.Member)
 	}
@@ -158,6 +157,11 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 	var has, bare []directory.Kept
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
+		if _, came := p.brought[now.MoveID]; came && now.To == m.Number && !m.Copied(&to.Member) {
+			if _, whole := t.standby(m.Process).arriving[now.MoveID]; !whole {
+				return // it waits for the end of the move
+			}
+		}
 		if now.Owner != m.Number || p.open[i] != now.Epoch {
 			continue
 		}

@@ -9,8 +9,9 @@ import (
 )
 
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
-// level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. Versions from before are of level 0, and know none.
-const Level = 4
+// level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
+// copies at once. Versions from before are of level 0, and know none.
+const Level = 5
 
 // levelOfWitnesses is the first one at which a member can be a witness.
 const levelOfWitnesses = 3

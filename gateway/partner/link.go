@@ -344,6 +344,13 @@ func (l *link) release(log *changelog.Log) {
 	}
 }
 
+// gating tells whether output waits for the partner.
+func (l *link) gating() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.gates
+}
+
 // has returns up to where the partner has the log.
 func (l *link) has() uint64 {
 	l.mu.Lock()

@@ -305,12 +305,12 @@ func (o *partner) cover(ctx context.Context, l *link) error {
 	return o.p.o.Catalog.Cover(ctx, all)
 }
 
-// everywhere tells whether all partners that are in sync have a shard under an epoch.
+// everywhere tells whether all partners that the catalog may count have a shard under an epoch.
 func (p *Partners) everywhere(shard int, epoch uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, o := range p.theirs {
-		if h := o.has.Load(); o.is(inSync) && (h == nil || h.epochs[shard] != epoch) {
+		if h, l := o.has.Load(), o.link.Load(); l != nil && l.gating() && (h == nil || h.epochs[shard] != epoch) {
 			return false
 		}
 	}
