@@ -25,7 +25,7 @@ var largeTypes = map[string]size{
 	"bench/load.run":                {7, 29},
 	"bench/load/drive.steadyClient": {16, 9},
 	"bench/sim.Stats":               {25, 1},
-	"bench/sim.World":               {21, 36},
+	"bench/sim.World":               {17, 36},
 	"bench/sim.client":              {7, 40},
 	"bench/sim.op":                  {20, 4},
 	"bench/sim.process":             {14, 32},

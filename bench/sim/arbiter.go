@@ -17,6 +17,7 @@ type arbiter struct {
 	moves     uint64
 	processes directory.Process
 	run       map[directory.Process]*process // all that there were
+	real      *agreement                     // what stands behind it in a whole world, else nil
 	exchange  *exchange                      // that is under way, nil: none
 }
 
@@ -31,6 +32,9 @@ func (a *arbiter) found() {
 	for i := range a.d.Assignments {
 		a.d.Assignments[i] = directory.Assignment{Owner: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
 	}
+	if a.w.o.Whole {
+		a.real = newAgreement(a.w)
+	}
 	for _, n := range a.w.nodes[1:] {
 		for _, o := range a.w.nodes[1:] {
 			if n != o {
@@ -39,8 +43,8 @@ func (a *arbiter) found() {
 		}
 		n.p.follow(a.copyFor(n.number))
 		n.p.lease.Acked(n.p.beat(), a.d.Epoch)
-		if a.w.o.Copies {
-			n.p.log.Pass() // else its partner would not know of its shards
+		if a.w.o.Copies || a.w.o.Whole {
+			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
 		}
 	}
 }
@@ -61,6 +65,10 @@ func (a *arbiter) copyFor(n directory.Number) *directory.Directory {
 // changed makes a new directory known.
 func (a *arbiter) changed() {
 	a.d.Epoch++
+	a.announce()
+}
+
+func (a *arbiter) announce() {
 	for _, n := range a.w.nodes[1:] {
 		if n.p != nil {
 			a.tell(n.p, a.copyFor(n.number), a.lag())
@@ -93,6 +101,9 @@ func (a *arbiter) tell(p *process, d *directory.Directory, ms int64) {
 func (a *arbiter) heartbeat(p *process, seq uint64) {
 	m := a.d.Member(p.number)
 	switch {
+	case a.real != nil:
+		a.real.heartbeat(p, seq)
+		return
 	case p.deposed:
 		a.w.net.send(0, p.number, func() { p.run(func() { p.node.crash(a.w.delay()) }) }) // it starts anew
 		return
@@ -144,6 +155,10 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 
 // tick finds out who is down.
 func (a *arbiter) tick() {
+	if a.real != nil {
+		a.real.tick()
+		return
+	}
 	for i := range a.d.Members {
 		m := &a.d.Members[i]
 		if m.State == directory.Up && a.w.now-a.acked[m.Number] >= catalog.DownAfter {
@@ -186,10 +201,26 @@ func (a *arbiter) move() {
 	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
+	if a.real != nil {
+		a.real.commit(catalog.NewMoveBegin(i, assigned.Epoch, memberID(to)))
+		return
+	}
 	a.w.Stats.Moves++
 	a.moves++
 	assigned.To, assigned.MoveID = to, a.moves
 	a.changed()
+}
+
+// end asks for the switch to the target of a move, or to give the move up.
+func (a *arbiter) end(p *process, m *move, commit bool) {
+	switch {
+	case a.real == nil:
+		a.w.net.send(p.number, 0, func() { a.endMove(m.shard, m.id, commit) })
+	case commit:
+		a.real.propose(p, catalog.NewMoveCommit(m.shard, m.id), nil)
+	default:
+		a.real.propose(p, catalog.NewMoveAbort(m.shard, m.id), nil)
+	}
 }
 
 // endMove is the switch to the target of a move, or gives the move up.

@@ -71,6 +71,8 @@ var company = []func(c *client) *op{(*client).transfer, (*client).readAll, (*cli
 
 func (c *client) random() *op {
 	switch {
+	case c.w.ledger != nil:
+		return c.w.ledger.next(c)
 	case c.w.o.Brief && c.w.rng.IntN(3) > 0:
 		return c.onBriefs()
 	case c.at.grouper.Waits() && c.w.rng.IntN(2) == 0:

@@ -180,6 +180,9 @@ func (o *op) answer(text string, blocked bool) {
 		return
 	}
 	o.replied, o.text, o.blocked = true, text, blocked
+	if l := c.w.ledger; l != nil {
+		l.of[o].answered = c.w.now
+	}
 	c.w.trace("answered %s: %v", strip(text), o)
 	switch {
 	case o.undone:

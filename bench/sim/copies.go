@@ -19,10 +19,13 @@ import (
 
 // copied is what a process has to do with copies.
 type copied struct {
-	image   *disk.Memory // its log as its partner has it, nil: the process writes that still
-	deposed bool         // another node has taken it over, so that nothing of it counts any more
-	taken   map[directory.Process]*coordinator.Remains
-	handed  map[int]*disk.Memory // by shard: the log of who has handed it over
+	image    *disk.Memory // its log as its partner has it, nil: the process writes that still
+	deposed  bool         // another node has taken it over, so that nothing of it counts any more
+	taken    map[directory.Process]*coordinator.Remains
+	partners []*partner            // in a whole world, as are these:
+	replicas map[*process]*replica // of the logs of others
+	cut      *uint64               // where its log ends for good, nil: nobody has taken that over
+	handed   map[int]*disk.Memory  // by shard: the log of who has handed it over
 }
 
 // seal ends the writing of a process's log.
@@ -98,6 +101,10 @@ func read(p *process, image *disk.Memory) *replay.State {
 
 // adopt makes a copy the shard's data. This node's partner has it at once.
 func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
+	if s.p.w.o.Whole { // or is filled
+		engine.Adopt(s.engine, data, changelog.Taken, s.p.clock())
+		return
+	}
 	s.p.log.Bring(s.index, assigned.Epoch, data)
 	engine.Adopt(s.engine, data, changelog.Kept, s.p.clock())
 }
@@ -107,7 +114,12 @@ func remains(p *process, of directory.Process) *coordinator.Remains {
 	if r := p.taken[of]; r != nil {
 		return r
 	}
-	found := read(p, p.w.arbiter.run[of].image)
+	var found *replay.State
+	if !p.w.o.Whole {
+		found = read(p, p.w.arbiter.run[of].image)
+	} else if found = inherit(p, of); found == nil {
+		return nil
+	}
 	for i, a := range p.env.Where.Load().Assignments {
 		if kept, ok := found.Shards[i]; ok && a.HandedOver() { // it was taken out of the copy
 			kept.KS.Close()

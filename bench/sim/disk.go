@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/marks"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -15,15 +16,17 @@ import (
 // storage is a process's log on the disk of its node. What it has not written when it crashes is lost, and so
 // must be all that depends on it: nothing of that leaves the process before, see gate.
 type storage struct {
-	p       *process
-	store   *persist.Store          // nil: the node has no disk
-	log     *changelog.Log          // nil: likewise
-	written uint64                  // position in the log
-	writes  bool                    // it will write what there is
-	changed map[changelog.Saga]bool // that have changed something; false: and are prepared, which is written
-	past    *coordinator.Past
-	kept    map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
-	waiting []output
+	p        *process
+	store    *persist.Store            // nil: the node has no disk
+	log      *changelog.Log            // nil: likewise
+	written  uint64                    // position in the log
+	writes   bool                      // it will write what there is
+	changed  map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
+	promised map[changelog.Saga]uint64 // where the log says that they are prepared
+	past     *coordinator.Past
+	kept     map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
+	waiting  []output
+	marks    *marks.Node // nil: there are no blackouts
 	copied
 }
 
@@ -45,13 +48,18 @@ func (s *storage) open(p *process) {
 		return
 	}
 	s.store, s.log, s.kept, s.changed = store, log, found.Shards, map[changelog.Saga]bool{}
+	s.promised = map[changelog.Saga]uint64{}
 	p.env.Log, s.written = log, s.log.Last()
+	if s.replicas = map[*process]*replica{}; p.w.ledger != nil {
+		s.marks = newMarks(p)
+	}
 	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
-		s.written = end
-		r.Safe(end)
+		if r.Safe(end); !p.w.o.Whole {
+			s.written = end
+		}
 		if err := changelog.Each(records, func(r *changelog.Record) error {
 			if r.Kind == changelog.Prepared {
-				s.changed[r.Saga] = false
+				s.changed[r.Saga], s.promised[r.Saga] = false, end-uint64(len(records)-r.End)
 			}
 			return nil
 		}); err != nil {
@@ -80,6 +88,11 @@ func (s *storage) close() {
 	_ = s.store.Close()
 	for _, kept := range s.kept {
 		kept.KS.Close()
+	}
+	for _, r := range s.replicas { // the order has no effect
+		if !r.frozen {
+			r.end(s.p).Close()
+		}
 	}
 }
 
@@ -112,16 +125,25 @@ func (s *storage) settle() {
 		ms = p.w.rng.Int64N(writeMost)
 	}
 	p.after(ms, func() {
-		if s.writes = false; p.deposed {
+		if s.writes = false; p.deposed && !p.w.o.Whole {
 			return
 		}
 		s.log.Pass()
-		waiting := s.waiting
-		s.waiting = nil
-		for _, o := range waiting {
-			s.gate(o.after, o.leave)
-		}
+		s.release()
 	})
+}
+
+// release lets the output go that need not wait any more.
+func (s *storage) release() {
+	if w := s.p.w; w.o.Whole {
+		s.written = s.log.Safe()
+		checkCopies(w)
+	}
+	waiting := s.waiting
+	s.waiting = nil
+	for _, o := range waiting {
+		s.gate(o.after, o.leave)
+	}
 }
 
 const (
@@ -192,10 +214,15 @@ func (s *storage) ran(t *engine.Task) {
 // commits notes that a saga commits on a shard. If it was prepared, the others know too.
 func (s *storage) commits(t *engine.Task) {
 	o := s.p.w.calls[t.Saga]
-	wrote, known := s.changed[changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}]
-	if o != nil && o.moment != nil && o.attempt == t.Attempt && (wrote || !known) {
+	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
+	switch wrote, known := s.changed[id]; {
+	case o == nil || o.moment == nil || o.attempt != t.Attempt:
+	case wrote || !known:
 		o.moment.reads = !wrote || o.waits // a place in a queue is not in the log
 		o.moment.depends(s.p, s.last())
+	default: // the only participant decides by itself, even if no partner has its promise yet
+		o.moment.reads = o.waits
+		o.moment.depends(s.p, s.promised[id])
 	}
 }
 
@@ -206,12 +233,12 @@ func (m *moment) depends(p *process, after uint64) {
 	}
 }
 
-// forget takes back what has happened and was not written when the process crashed. Nobody may have heard of it.
-func (s *storage) forget() {
+// forget takes back what has happened beyond the end of the process's log. Nobody may have heard of it.
+func (s *storage) forget(end uint64) {
 	p, w := s.p, s.p.w
 	kept := w.history[:0:0]
 	for _, m := range w.history {
-		if m.at != p || m.after <= p.written || m.reads && m.op.replied {
+		if m.at != p || m.after <= end || m.reads && m.op.replied {
 			kept = append(kept, m)
 			continue
 		}

@@ -9,7 +9,11 @@
 // crosses the network. Other parts are small shells that follow the product's rules:
 // forward.go those of gateway/session and gateway/peer, shard.go and process.follow those of
 // coordinator.Node, blocked.go those of session's blocked clients, arbiter.go those of the
-// catalog's leases. The data of a move goes in one piece, and the arbiter itself never fails.
+// catalog's leases. The data of a move goes in one piece.
+//
+// In whole worlds the arbiter is the product's catalog, whose leader is one of the processes and fails with it (catalog.go). There
+// partners are filled, added and dropped as in gateway/partner, with the product's walks, frames and standbys (partner.go, link.go),
+// and all machines may lose their power and go back to the product's marks (power.go). In the other worlds the arbiter never fails.
 //
 // # What goes wrong
 //
@@ -19,7 +23,7 @@
 // back with their data, and without a lease they do not serve. Processes crash and
 // start again, at once or late or never, with empty shards. Links are cut in one
 // direction or in both, between nodes and to the arbiter. Clocks are off, in some
-// worlds by a minute. Directories reach each node late. Shards move all the while. The
+// worlds by a minute, in whole ones also a tenth too fast or too slow. Directories reach each node late. Shards move all the while. The
 // kinds of worlds are in sim_test.go, and each checks that it has met what it is for.
 //
 // One node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
@@ -48,12 +52,16 @@
 // Only commands that have one round of steps touch such keys, no RENAME and no script.
 // A shard's time advances as real time does, whatever the clocks of other nodes say.
 //
+// In whole worlds, whenever more is safe or the catalog changes: each copy that the catalog counts has all that was ever safe; only
+// such a copy takes over, and from a process without a lease; no shard is given up. Copies get each record once, and are compared
+// with their owners by digests. With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
+//
 // At the end all faults are over. Then every client has one reply to each call, and in
 // good time no lock, journal, participant or decision is left.
 //
 // # Running it
 //
-// go test ./bench/sim runs 2,000 seeds, about a hundred of each kind. For more:
+// go test ./bench/sim runs 2,200 seeds, a hundred of each kind. For more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000

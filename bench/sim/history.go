@@ -85,6 +85,10 @@ func saysUnknown(text string) bool { return isError(text, saga.ErrUnknown, errOu
 
 // check looks at the run as a whole.
 func (w *World) check() {
+	if w.ledger != nil {
+		w.ledger.check()
+		return
+	}
 	w.lookAtBriefs()
 	kept := w.history[:0]
 	for _, m := range w.history {

@@ -42,6 +42,10 @@ func (p *process) followMove(i int, assigned *directory.Assignment) {
 			s.engine.Unseal()
 		}
 	}
+	if s := p.shards[i]; p.w.o.Whole && s != nil && s.brought != 0 && s.brought != assigned.MoveID {
+		s.engine.AbortImport()
+		s.brought = 0
+	}
 	if assigned.Owner == p.number && assigned.To != 0 && p.moves[i] == nil {
 		p.moves[i] = &move{id: assigned.MoveID, shard: i, to: assigned.To, since: p.w.now}
 	}
@@ -70,7 +74,7 @@ func (m *move) tick(p *process) {
 	}
 	if !m.asked && p.w.now-m.since > sealPatience {
 		m.giveUp = true
-		p.w.net.send(p.number, 0, func() { p.w.arbiter.endMove(m.shard, m.id, false) })
+		p.w.arbiter.end(p, m, false)
 	}
 }
 
@@ -78,7 +82,7 @@ func (m *move) tick(p *process) {
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
 	s := p.stream(m.to)
-	if s == nil {
+	if s == nil || p.w.o.Whole && s.to.env.Where.Load().Assignments[m.shard].MoveID != m.id {
 		return
 	}
 	e.BeginExport(m.id)
@@ -109,7 +113,7 @@ func (m *move) send(p *process) {
 // receive takes the data at the target.
 func (p *process) receive(m *move, chunks [][]byte) bool {
 	s := p.shard(m.shard)
-	if !s.engine.Closed() {
+	if !s.engine.Closed() || p.w.o.Whole && p.env.Where.Load().Assignments[m.shard].MoveID != m.id {
 		return false
 	}
 	s.engine.BeginImport(m.id, shard.Makers())
@@ -129,5 +133,5 @@ func (m *move) ask(p *process) {
 		return
 	}
 	m.asked = true
-	p.w.net.send(p.number, 0, func() { p.w.arbiter.endMove(m.shard, m.id, true) })
+	p.w.arbiter.end(p, m, true)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // network is the links between nodes. Number 0 is the arbiter, which stands for the
@@ -116,6 +117,9 @@ func (w *World) strike() {
 	if w.chance(f.Rest) {
 		rest(w)
 	}
+	if w.chance(f.Blackout) {
+		blackout(w)
+	}
 }
 
 func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }
@@ -177,6 +181,9 @@ func (n *node) watch() {
 func (n *node) mayFail() bool {
 	if n.disk != nil && !n.w.o.Copies {
 		return true
+	}
+	if n.w.o.Whole { // the next may fail as soon as the last one's shards have copies again
+		return healed(n.w) && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool { return !inTouch(o.p) || !o.p.lease.Valid(o.monotonic()+catalog.LeaseTime/2) })
 	}
 	for _, o := range n.w.nodes[1:] {
 		if o != n && n.w.now < o.illUntil {

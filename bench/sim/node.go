@@ -13,10 +13,13 @@ type node struct {
 	w            *World
 	number       directory.Number
 	skew         int64 // of its clock
+	haste        int64 // by how many thousandths its monotonic clock is too fast
 	started      int64 // its last process
 	incarnations uint64
 	pausedUntil  int64
 	illUntil     int64        // it is in trouble, or was a short while ago
+	boot         uint64       // counts the starts of the machine
+	rewound      uint64       // where it has cut off its log since then, 0: nowhere
 	p            *process     // nil while none runs
 	disk         *disk.Memory // what its processes have written, nil: it has none
 }
@@ -29,7 +32,7 @@ type process struct {
 	number      directory.Number
 	incarnation uint64
 	dead        bool
-	lease       catalog.Lease // by the clock that all agree on, as it only measures times
+	lease       catalog.Lease // by its node's monotonic clock
 	beats       uint64        // heartbeats sent
 	env         *saga.Env
 	sagas       *coordinator.Coordinators
@@ -49,6 +52,9 @@ type eventLoop struct {
 	lastTicket uint64
 	inTurn     bool // a coordinator is at its turn
 }
+
+// monotonic is the clock by which the node measures times, in milliseconds.
+func (n *node) monotonic() int64 { return n.w.now + (n.w.now-startTime)*n.haste/1000 }
 
 // start starts a process.
 func (n *node) start() {
@@ -98,6 +104,9 @@ func (n *node) start() {
 		}
 	})
 	p.every(moveTick, p.tickMoves)
+	if w.o.Whole && w.o.Copies {
+		p.every(partnerTick, func() { tendPartners(p) })
+	}
 }
 
 // crash ends the process with all that is in its memory.
@@ -108,7 +117,12 @@ func (n *node) crash(ms int64) {
 	}
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
-	p.forget()
+	switch o := &n.w.o; {
+	case p.cut != nil:
+		p.forget(*p.cut)
+	case !(o.Whole && o.Copies) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
+		p.forget(p.written)
+	}
 	p.close()
 	n.p, n.pausedUntil = nil, 0
 	for _, o := range n.w.nodes[1:] {
@@ -193,7 +207,7 @@ func (p *process) clock() int64 { return p.w.now + p.node.skew }
 // serving tells whether the lease is valid: the process runs nothing on its shards
 // without it.
 func (p *process) serving() bool {
-	return !p.dead && p.joined() && p.lease.Valid(p.w.now) && p.w.now >= p.node.pausedUntil
+	return !p.dead && p.joined() && p.lease.Valid(p.node.monotonic()) && p.w.now >= p.node.pausedUntil
 }
 
 // fence ends what is waited for, as gateway.beat does once the lease has run out.
@@ -208,8 +222,8 @@ func (p *process) fence() {
 
 // renew changes the lease, as session.Server.Serve is told of it.
 func (p *process) renew(change func(*catalog.Lease)) {
-	lapsed := !p.lease.Valid(p.w.now)
-	if change(&p.lease); lapsed && p.lease.Valid(p.w.now) {
+	lapsed := !p.lease.Valid(p.node.monotonic())
+	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
 		p.env.Pulse.Lapsed()
 		for _, c := range p.w.clients {
 			if c.at == p && c.claim != nil {
@@ -239,7 +253,7 @@ func (p *process) heartbeat() {
 // beat notes that a heartbeat is about to be sent, and returns its number.
 func (p *process) beat() uint64 {
 	p.beats++
-	p.lease.Sent(p.beats, p.w.now)
+	p.lease.Sent(p.beats, p.node.monotonic())
 	return p.beats
 }
 

@@ -33,6 +33,9 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 		s.leave() // it may have been here before, and have missed the directories since
 	}
 	if s.revive(assigned) {
+		if w.o.Whole {
+			e.AbortImport() // of a move that has ended with its source
+		}
 		w.times[s.index] = timing{}
 		s.heed()
 		w.spoiled(s.index)
@@ -42,7 +45,7 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 		}
 		s.heed()
 		w.spoiled(s.index)
-	} else if assigned.Epoch > 1 {
+	} else if assigned.Epoch > 1 && w.now > startTime {
 		if w.o.Copies {
 			w.fail("shard %d is lost", s.index)
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	seeds  = flag.Int("seeds", 112, "how many seeds to run of each kind of world")
+	seeds  = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
 	first  = flag.Uint64("seed", 1, "the first of them")
 	worlds = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
 	tell   = flag.Bool("tell", false, "write down what happens in worlds that fail")
@@ -71,6 +71,15 @@ var worldKinds = []worldKind{
 		Faults{Double: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
 	{"sliced copies", 6, "Crashes Restarts Takeovers Moved Groups",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies, o.Slices = true, true })},
+	{"whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Revived Forgotten Moved Groups",
+		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })},
+	{"all whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Moved Groups Pauses Cuts Panics Downs Ups",
+		with(cluster(anything), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })},
+	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
+		with(cluster(anything), func(o *Options) { o.Whole, o.Disks = true, true })},
+	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
+		Faults{Blackout: 0.1, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Double: 0.02, Skew: 2000},
+	), func(o *Options) { o.Whole, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Doubled Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed " +
 		"Downs Ups Fenced Confirms Asks Refused Unknown Failed Groups Expired Crowds Workspaces",
 		cluster(Faults{

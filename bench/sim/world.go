@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard/disk"
@@ -23,6 +24,8 @@ type Faults struct {
 	// SetBack makes the clock of a node whose process starts again show what it did at the
 	// start before.
 	SetBack bool
+	// Blackout is the probability in a faultTick that all machines lose their power, in a whole world with disks.
+	Blackout float64
 }
 
 // Options make a World.
@@ -38,6 +41,8 @@ type Options struct {
 	Disks bool
 	// Copies: each node has a partner with all of its log, and one node fails at a time.
 	Copies bool
+	// Whole: the catalog is the product's and its leader fails (catalog.go), and copies are made over links (partner.go).
+	Whole bool
 	// Brief makes most calls on keys that end after a while.
 	Brief bool
 	// Slices makes commands that handle more than one element go on in slices of two.
@@ -84,11 +89,16 @@ const (
 	// forgetLimit is how long decisions may be kept that were kept for a node which was
 	// down, and which nobody needs any more: their reminders have become rare.
 	forgetLimit = 80e3
+	// healLimit is how long it may take in a whole world, once nothing goes wrong any more, until all shards are open and have their copies.
+	healLimit = 10e3
 	// patience is how long any client may wait for a reply, faults or not.
 	patience = 60e3
 	// lifetime bounds a world.
 	lifetime = 3600e3
 )
+
+// maxHaste is by how many thousandths monotonic clocks are too fast, or too slow, in whole worlds whose clocks are off.
+const maxHaste = 100
 
 // World is one run.
 type World struct {
@@ -100,22 +110,34 @@ type World struct {
 	clients []*client
 	done    int // clients that have ended
 
-	history   []*moment
-	running   *moment // of the command that runs just now, nil: none does
-	calls     map[engine.SagaID]*op
-	newest    []uint64 // by shard: the epoch under which it was opened last
-	times     []timing // by shard
-	tags      int      // values that tell writes apart
-	arrows    int
-	crossed   int
-	calm      bool  // nothing goes wrong any more
-	calmedAt  int64 // since when all nodes know of each other, 0: not yet
-	errs      []string
-	free      int64 // when last nothing was left that others have to wait for
-	settledAt int64 // when nothing of any saga was left, 0: not yet
+	history []*moment
+	running *moment // of the command that runs just now, nil: none does
+	calls   map[engine.SagaID]*op
+	newest  []uint64 // by shard: the epoch under which it was opened last
+	times   []timing // by shard
+	ledger  *ledger  // nil: there are no blackouts
+	errs    []string
+	counts
+	ending
 
 	// Stats tell what the run has met.
 	Stats Stats
+}
+
+// counts number what there has been.
+type counts struct {
+	tags    int // values that tell writes apart
+	arrows  int
+	crossed int
+}
+
+// ending is how far a world has come to rest.
+type ending struct {
+	calm      bool  // nothing goes wrong any more
+	awakeAt   int64 // from when on no node is paused either
+	calmedAt  int64 // since when all nodes know of each other, 0: not yet
+	free      int64 // when last nothing was left that others have to wait for
+	settledAt int64 // when nothing of any saga was left, 0: not yet
 }
 
 // Stats count what runs have met.
@@ -144,7 +166,12 @@ type Troubles struct {
 
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
 // that nobody has heard of. Takeovers are those of a process by its partner. Lent and Returned are shards of planned stops.
-type Disks struct{ Revived, Forgotten, Takeovers, Lent, Returned int }
+type Disks struct {
+	Revived, Forgotten, Takeovers, Lent, Returned int
+	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
+	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
+	Elections, Fills, Compared, Added, Removed, Blackouts, Rewinds int
+}
 
 func (s *Stats) add(o Stats) { add(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
 
@@ -169,8 +196,14 @@ func NewWorld(o Options) *World {
 	if o.Patience == 0 {
 		w.o.Patience = patience
 	}
+	if o.Faults.Blackout > 0 {
+		w.ledger = newLedger(w)
+	}
 	for i := 1; i <= o.Nodes; i++ {
-		w.nodes[i] = &node{w: w, number: directory.Number(i), skew: w.skew()}
+		w.nodes[i] = &node{w: w, number: directory.Number(i), skew: w.skew(), boot: 1}
+		if o.Whole && o.Faults.Skew > 0 {
+			w.nodes[i].haste = w.between(-maxHaste, maxHaste)
+		}
 		if o.Disks || o.Copies {
 			w.nodes[i].disk = disk.NewMemory()
 		}
@@ -192,10 +225,16 @@ func (w *World) skew() int64 {
 }
 
 // Run runs the world to its end and returns what is wrong with it.
-func (w *World) Run() []string {
-	defer w.close()
+func (w *World) Run() (errs []string) {
+	defer func() {
+		w.close() // which finds copies that differ
+		errs = w.errs
+	}()
 	w.every(faultTick, w.strike)
 	w.every(faultTick, w.arbiter.tick)
+	if w.ledger != nil {
+		w.every(markEvery, w.arbiter.real.mark)
+	}
 	for _, c := range w.clients {
 		w.after(w.delay(), c.next)
 	}
@@ -224,6 +263,8 @@ func (w *World) ended() bool {
 		w.calmedAt = w.now
 	}
 	switch {
+	case w.o.Whole && w.now > w.awakeAt+healLimit && !healed(w):
+		w.fail("not all shards are open and have their copies: %+v", w.arbiter.d)
 	case w.calmedAt == 0:
 		if w.now > startTime+2*lifetime {
 			w.fail("the nodes do not come to know of each other")
@@ -263,10 +304,15 @@ func (w *World) soothe() {
 	w.calm = true
 	w.net.heal()
 	for _, n := range w.nodes[1:] {
-		if n.p == nil {
+		if w.awakeAt = max(w.awakeAt, w.now, n.pausedUntil); n.p == nil {
 			n.start()
 		}
 	}
+}
+
+// healed tells that all nodes serve, and that all shards have their copies.
+func healed(w *World) bool {
+	return (!w.o.Copies || protected(w)) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
 // agreed tells that all nodes serve under the same directory and have streams.
@@ -286,7 +332,7 @@ func (w *World) agreed() bool {
 			return false
 		}
 	}
-	return !w.arbiter.unsettled()
+	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w))
 }
 
 func (w *World) close() {

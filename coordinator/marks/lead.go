@@ -95,7 +95,7 @@ func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool,
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	last := l.Last()
-	r := Request{Step: stepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.Mark{Number: last.Number, Layout: d.Layout()}}
+	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.Mark{Number: last.Number, Layout: d.Layout()}}
 	answers, err := askAll(ctx, l, nodes, r)
 	if slices.ContainsFunc(answers, func(a Answer) bool { return a.Off }) {
 		return false, errUnmarked
@@ -104,11 +104,11 @@ func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool,
 	if err != nil || !wanted && slices.Equal(positions(nodes, answers), last.Positions) {
 		return false, err
 	}
-	r.Step = stepHold
+	r.Step = StepHold
 	if answers, err = askAll(ctx, l, nodes, r); err != nil {
 		return false, err // the nodes let go by themselves
 	}
-	r.Step, r.Mark.Positions = stepKeep, positions(nodes, answers)
+	r.Step, r.Mark.Positions = StepKeep, positions(nodes, answers)
 	if _, err = askAll(ctx, l, nodes, r); err != nil {
 		l.hold = min(2*l.hold, maxHold)
 		return false, err

@@ -75,7 +75,7 @@ func TestMarkIsOneMoment(t *testing.T) {
 			var first, second uint64
 			var client sync.WaitGroup
 			w.asked = func(to int, r Request) {
-				if to == 1 && r.Step == stepHold {
+				if to == 1 && r.Step == StepHold {
 					time.Sleep(time.Millisecond)
 					client.Go(func() { first, second = w.write(0), w.write(1) })
 					time.Sleep(late)

@@ -23,9 +23,9 @@ type Request struct {
 
 // The steps of a mark, and those of Flush.
 const (
-	stepLook = iota
-	stepHold
-	stepKeep
+	StepLook = iota
+	StepHold
+	StepKeep
 	stepOutlast
 	stepSync
 )
@@ -54,6 +54,8 @@ type Node struct {
 	Disk    Disk
 	Catalog Catalog
 	Boot    uint64 // see catalog.Position
+	// After, if not nil, stands for time.AfterFunc, in the simulator.
+	After func(time.Duration, func())
 
 	waiting atomic.Int32 // calls of Outlast
 
@@ -71,13 +73,13 @@ var (
 // Answer carries out a step.
 func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	switch {
-	case r.Step == stepKeep && !n.release(r.Round):
+	case r.Step == StepKeep && !n.release(r.Round):
 		return Answer{}, errLate
-	case r.Step == stepLook && !n.Disk.Marked():
+	case r.Step == StepLook && !n.Disk.Marked():
 		return Answer{Off: true}, nil
 	case !n.Disk.Ready(r.To, r.Mark.Layout):
 		return Answer{}, errUnready
-	case r.Step == stepKeep, r.Step == stepSync:
+	case r.Step == StepKeep, r.Step == stepSync:
 		copies, err := n.Disk.Keep(ctx, &r.Mark)
 		return Answer{Copies: copies}, err
 	case r.Step == stepOutlast:
@@ -85,7 +87,7 @@ func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.next = max(n.next, r.Mark.Number+1); r.Step == stepLook {
+	if n.next = max(n.next, r.Mark.Number+1); r.Step == StepLook {
 		return Answer{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
 	}
 	if n.held != nil {
@@ -93,7 +95,11 @@ func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	}
 	// A new reader also ends the piece that the others get next, so a frame on the disk ends at its position.
 	n.round, n.held = r.Round, n.Log.Read(func(*changelog.Reader, []byte, uint64) {})
-	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
+	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
+		n.After(hold, release)
+	} else {
+		time.AfterFunc(hold, release)
+	}
 	return Answer{Position: n.held.From(), Boot: n.Boot}, nil
 }
 

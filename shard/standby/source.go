@@ -26,8 +26,8 @@ const undecidedPause = 5 * time.Millisecond
 func Fill(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, load func() uint64) error {
 	from := log.From()
 	for done := false; !done; {
-		var opening []byte
-		h.Call(func(e *engine.Engine) { opening = origin(e.KS.Origin()) })
+		var begin []byte
+		h.Call(func(e *engine.Engine) { begin = Begin(h.Index, e) })
 		// The standby does not know what was prepared before it got records.
 		for log.Undecided() < from {
 			if err := ctx.Err(); err != nil {
@@ -35,18 +35,16 @@ func Fill(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, 
 			}
 			time.Sleep(undecidedPause)
 		}
-		n := uint64(h.Index)
-		if err := to.Send(append(head(nil, frameBegin, n), opening...)); err != nil {
+		if err := to.Send(begin); err != nil {
 			return err
 		}
 		var buf []byte
 		err := h.Copy(ctx, shard.Copy{Load: load, Write: func(ops []byte) error {
-			buf = append(head(buf[:0], frameData, n), ops...)
+			buf = Data(buf[:0], h.Index, ops)
 			return to.Send(buf)
 		}, Exact: func(e *engine.Engine, rest []byte, at shard.Point) {
 			if done = at.Needed >= from; done {
-				frame := head(make([]byte, 0, MaxHead+len(rest)), frameExact, n, e.Epoch(), uint64(e.KS.Now()), at.Position)
-				to.Add(append(frame, rest...))
+				to.Add(Exact(h.Index, e, rest, at.Position))
 			}
 		}})
 		if err != nil {
@@ -54,6 +52,24 @@ func Fill(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, 
 		}
 	}
 	return nil
+}
+
+// Begin returns the frame with which a copy of shard n begins.
+func Begin(n int, e *engine.Engine) []byte {
+	return append(head(nil, frameBegin, uint64(n)), origin(e.KS.Origin())...)
+}
+
+// Data appends a frame with operations of that copy.
+func Data(to []byte, n int, ops []byte) []byte { return append(head(to, frameData, uint64(n)), ops...) }
+
+// Exact returns the frame with its last operations, with which it is exact at a position of the log.
+func Exact(n int, e *engine.Engine, ops []byte, position uint64) []byte {
+	return append(head(make([]byte, 0, MaxHead+len(ops)), frameExact, uint64(n), e.Epoch(), uint64(e.KS.Now()), position), ops...)
+}
+
+// Digest returns the frame by which a standby compares a slot with what shard n has now.
+func Digest(n int, e *engine.Engine, slot int) []byte {
+	return head(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), keyspace.Digest(e.KS, slot))
 }
 
 // Forget makes the standby forget the outcomes of sagas that are in the log before a position.
@@ -66,7 +82,7 @@ func Compare(h *shard.Handle, slot int, log *changelog.Log, to Link) {
 		if e.Closed() || e.AnyLocked() {
 			return
 		}
-		frame := head(nil, frameDigest, uint64(h.Index), e.Epoch(), uint64(slot), keyspace.Digest(e.KS, slot))
+		frame := Digest(h.Index, e, slot)
 		log.At(func(uint64) { to.Add(frame) })
 	})
 }

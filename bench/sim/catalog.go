@@ -1,0 +1,244 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// In whole worlds the catalog is the product's own: its State, and the Arbiter and Controller of a leader, which is one of the
+// processes and fails with it. Only raft is left out. Number 0 of the network stands for a quorum of voters: an entry is
+// committed when it arrives there, however late and however often, and a process can lead while it reaches that.
+
+// agreement is the catalog of a whole world.
+type agreement struct {
+	w       *World
+	state   *catalog.State
+	members map[uint64][]catalog.Member // by the epochs of directories
+	term    uint64
+	leader  *leader // nil: there is none
+	missed  int64   // since when the voters have not heard of a leader, 0: they have
+	// era counts blackouts: what was proposed before one is lost with it.
+	era int
+}
+
+// leader is a process that leads.
+type leader struct {
+	p          *process
+	arbiter    catalog.Arbiter
+	controller *catalog.Controller
+	loads      catalog.Loads
+	heard      map[catalog.Process]int64
+}
+
+const (
+	// electionLeast and electionMost are after how long without a leader another one is elected.
+	electionLeast, electionMost = 600, 1200
+	// deposes is how often a leader is replaced that is well, in a faultTick.
+	deposes = 0.005
+)
+
+// describe returns what a process says of itself.
+func describe(p *process) catalog.Member {
+	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder()},
+	}}
+}
+
+func memberID(n directory.Number) string { return fmt.Sprintf("%040x", int(n)) }
+
+// newAgreement returns the catalog of a cluster of all nodes, with the shards spread evenly.
+func newAgreement(w *World) *agreement {
+	c := &agreement{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
+	carryOut := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
+	copies := "1"
+	if w.o.Copies {
+		copies = "2"
+	}
+	carryOut(catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, describe(w.nodes[1].p), w.now, "copies", copies))
+	for _, n := range w.nodes[2:] {
+		carryOut(catalog.NewJoin(describe(n.p), nil, w.now))
+	}
+	for i := range w.o.Setup.shards {
+		if to := directory.Number(1 + i%w.o.Nodes); to != 1 {
+			carryOut(catalog.NewMoveCommit(i, carryOut(catalog.NewMoveBegin(i, 1, memberID(to))).Move))
+		}
+	}
+	c.elect(w.someNode().p)
+	carryOut(catalog.NewLead(c.term))
+	c.publish()
+	return c
+}
+
+// publish makes the state the world's directory.
+func (c *agreement) publish() {
+	a := &c.w.arbiter
+	a.d = *c.state.Directory(c.w.o.Setup.slots, "", 0, nil)
+	c.members[a.d.Epoch] = slices.Clone(c.state.Members())
+	for _, m := range a.d.Members {
+		if p := c.w.nodes[m.Number].p; p != nil && p.incarnation == m.Incarnation {
+			a.run[m.Process] = p
+		}
+	}
+}
+
+// known returns a member as a process knows it.
+func (c *agreement) known(p *process, n directory.Number) *catalog.Member {
+	return &c.members[p.env.Where.Load().Epoch][n-1]
+}
+
+// propose sends an entry on its way. then, if not nil, is called in the process with each result that comes back.
+func (c *agreement) propose(p *process, e *catalog.Entry, then func(catalog.Result)) {
+	era := c.era
+	arrive := func() {
+		if era != c.era {
+			return
+		}
+		if r := c.commit(e); then != nil {
+			c.w.net.send(0, p.number, func() { p.run(func() { then(r) }) })
+		}
+	}
+	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.o.Faults.Double) { // from the log of a voter that was cut off
+		c.w.after(c.w.rng.Int64N(cutMost), arrive)
+	}
+}
+
+// commit carries out an entry.
+func (c *agreement) commit(e *catalog.Entry) catalog.Result {
+	w, before := c.w, c.w.arbiter.d
+	r := c.state.Apply(c.state.Applied()+1, e.Encode())
+	if !r.Changed {
+		return r
+	}
+	w.trace("the catalog has %d: %v", r.Epoch, e)
+	c.publish()
+	switch s := &w.Stats; {
+	case e.GetDown() != nil:
+		s.Downs++
+	case e.GetUp() != nil:
+		s.Ups++
+	case e.GetMoveBegin() != nil:
+		s.Moves++
+	case e.GetMoveCommit() != nil:
+		s.Moved++
+	case e.GetCopyAdd() != nil:
+		s.Added++
+	case e.GetCopyDrop() != nil:
+		s.Removed++
+	case e.GetRewind() != nil:
+		s.Rewinds++
+	case e.GetTakeOver() != nil:
+		s.Takeovers++
+		promoted(w, &before, e)
+	}
+	for i, a := range w.arbiter.d.Assignments {
+		if a.LostAt != before.Assignments[i].LostAt {
+			w.fail("the catalog gives up the data of shard %d by %v", i, e)
+		}
+	}
+	checkCopies(w)
+	w.arbiter.announce()
+	return r
+}
+
+// elect makes a process the leader.
+func (c *agreement) elect(p *process) {
+	c.term++
+	c.w.Stats.Elections++
+	c.w.trace("node %d leads", p.number)
+	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.Process]int64{}}
+	c.leader.arbiter.BecomeLeader(c.state, c.term, p.node.monotonic())
+	c.missed = 0
+}
+
+// inTouch tells whether a process runs, and is in touch with a quorum.
+func inTouch(p *process) bool {
+	return p != nil && !p.dead && p.w.now >= p.node.pausedUntil && !p.w.net.cut(0, p.number) && !p.w.net.cut(p.number, 0)
+}
+
+// tick lets the leader decide, or elects another one.
+func (c *agreement) tick() {
+	w := c.w
+	if !inTouch(c.leader.p) || w.o.Faults.Crash+w.o.Faults.Cut > 0 && w.chance(deposes) {
+		if c.missed == 0 {
+			c.missed = w.now
+		}
+	}
+	if p := w.someNode().p; c.missed != 0 && w.now-c.missed >= w.between(electionLeast, electionMost) && inTouch(p) {
+		c.elect(p)
+	}
+	l := c.leader
+	if !inTouch(l.p) {
+		return
+	}
+	for _, e := range l.arbiter.Tick(c.state, &l.loads, l.p.node.monotonic(), l.p.clock()) {
+		c.propose(l.p, e, nil)
+	}
+	for _, a := range l.controller.Decide(c.state, c.view()) {
+		if a, ok := a.(catalog.Propose); ok {
+			c.propose(l.p, a.Entry, nil)
+		}
+	}
+}
+
+// view is what the leader knows.
+func (c *agreement) view() catalog.View {
+	w, l := c.w, c.leader
+	v := catalog.View{Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)}}
+	for _, n := range w.nodes[1:] {
+		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: inTouch(n.p)})
+	}
+	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
+	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
+		at, ok := l.heard[catalog.Process{ID: m.ID, Incarnation: m.Incarnation}]
+		return catalog.Sign{Ago: w.now - at, Level: catalog.Level}, ok
+	}
+	return v
+}
+
+// heartbeat takes one of a process, and answers it.
+func (c *agreement) heartbeat(p *process, seq uint64) {
+	w, l, id := c.w, c.leader, memberID(p.number)
+	if !inTouch(l.p) {
+		return
+	}
+	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
+	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = w.now
+	switch says, epoch := l.arbiter.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
+	case says == catalog.Ack:
+		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
+	case c.state.Deposed(id, p.incarnation):
+		answer(func() { p.node.crash(w.delay()) }) // it starts anew
+	case says == catalog.Stranger && !p.dead:
+		c.join(p)
+	}
+}
+
+// join is what the leader does for a process that wants to be a member, as cluster.judged does.
+func (c *agreement) join(p *process) {
+	w, n := c.w, p.node
+	e := catalog.NewJoin(describe(p), nil, p.clock())
+	if p.incarnation%2 == 0 && w.now-n.started >= catalog.RestartTime { // others do not know that the last process has ended
+		e.GetJoin().Ended = p.incarnation - 1
+	}
+	for i := range w.o.Setup.shards {
+		if kept, ok := p.kept[i]; ok {
+			catalog.Keep(e, []directory.Kept{{Shard: i, Epoch: kept.Epoch, Move: kept.Move}})
+		}
+	}
+	catalog.Restart{Boot: n.boot, Rewound: n.rewound}.AddTo(e)
+	first := c.state.Before(e, c.view())
+	switch {
+	case first.GetRewind() == nil && catalog.Unheard(c.state, e, c.view()):
+	case first != nil:
+		c.propose(c.leader.p, first, nil)
+	default:
+		c.propose(p, e, func(r catalog.Result) {
+			if r.Refused == catalog.RewindFirst {
+				rewind(p, r.Move)
+			}
+		})
+	}
+}

@@ -1,0 +1,219 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// link is a connection from the owner of a log to a partner. What it brings comes in its order, or not at all.
+type link struct {
+	from, to     *process
+	there, back  pipe
+	broken       bool
+	begin        uint64   // the position from which on it brings the log
+	copy         *replica // nil: nothing has come yet
+	unanswered   int      // frames
+	since        int64    // of when they are without a sign of the partner
+	acknowledged func(position uint64)
+}
+
+// pipe is one direction of a link.
+type pipe struct {
+	l        *link
+	from, to *process
+	queue    []func()
+}
+
+// replica is what a process has of another one's log.
+type replica struct {
+	standby  *standby.Standby
+	position uint64
+	frozen   bool // its owner was taken over
+}
+
+const (
+	// breaks is how often a link breaks at a frame, as a part of how often messages are dropped.
+	breaks = 0.05
+	// lostAtCrash is how often the rest is lost of what a process has sent before it crashed, at each frame.
+	lostAtCrash = 0.3
+)
+
+func newLink(from, to *process) *link {
+	l := &link{from: from, to: to}
+	l.there, l.back = pipe{l: l, from: from, to: to}, pipe{l: l, from: to, to: from}
+	return l
+}
+
+// put runs f at the other end, after all that was put before.
+func (p *pipe) put(f func()) {
+	if p.queue = append(p.queue, f); len(p.queue) > 1 {
+		return
+	}
+	w := p.from.w
+	ms := w.delay()
+	if w.chance(w.o.Faults.Slow) {
+		ms = w.rng.Int64N(slowMost)
+	}
+	w.after(ms, p.deliver)
+}
+
+func (p *pipe) deliver() {
+	w := p.from.w
+	if p.to.dead || w.chance(breaks*w.o.Faults.Drop) || p.from.dead && w.rng.Float64() < lostAtCrash {
+		p.l.broken = true
+	}
+	switch {
+	case p.l.broken:
+	case w.net.cut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil:
+		w.after(w.between(20, 200), p.deliver)
+	default:
+		p.queue[0]()
+		if p.queue = p.queue[1:]; len(p.queue) > 0 {
+			w.after(w.rng.Int64N(2), p.deliver)
+		}
+	}
+}
+
+// silent tells whether the link is of no use any more.
+func (l *link) silent() bool {
+	return l.broken || l.to.dead || l.unanswered > 0 && l.from.w.now-l.since > maxSilence
+}
+
+// exchange has the partner do something with its copy, and runs at the owner what that returns.
+func (l *link) exchange(f func(r *replica) func()) {
+	if l.unanswered++; l.unanswered == 1 {
+		l.since = l.from.w.now
+	}
+	l.there.put(func() {
+		if !l.open() {
+			l.broken = true
+			return
+		}
+		answer := f(l.copy)
+		l.back.put(func() {
+			l.unanswered, l.since = l.unanswered-1, l.from.w.now
+			answer()
+		})
+	})
+}
+
+// open begins the partner's copy anew, if nothing has come yet, and tells whether the partner takes more.
+func (l *link) open() bool {
+	before := l.to.replicas[l.from]
+	if l.copy != nil || before != nil && before.frozen {
+		return l.copy == before && !before.frozen
+	}
+	if before != nil {
+		before.end(l.to).Close()
+	}
+	l.copy = &replica{standby: standby.New(shard.Makers(), nil), position: l.begin}
+	l.to.replicas[l.from] = l.copy
+	return true
+}
+
+// send sends a frame of package standby.
+func (l *link) send(frame []byte) {
+	l.exchange(func(r *replica) func() {
+		if records, end := standby.Records(frame); end != 0 {
+			if begin := end - uint64(len(records)); begin != r.position {
+				l.to.w.fail("node %d has the log of %d up to %d, and gets it from %d", l.to.number, l.from.number, r.position, begin)
+			}
+			r.position = end
+		}
+		if err := r.standby.Frame(frame); err != nil {
+			l.to.w.fail("node %d, copy of %d: %v", l.to.number, l.from.number, err)
+		}
+		position := r.position
+		return func() { l.acknowledged(position) }
+	})
+}
+
+// ask asks which shards the partner has, with their epochs, and which are arriving there.
+func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
+	l.exchange(func(r *replica) func() {
+		has, arriving := r.standby.Has(), r.standby.Arriving()
+		return func() { then(has, arriving) }
+	})
+}
+
+// end ends the copy that a process has, and returns what it has come to.
+func (r *replica) end(at *process) *replay.State {
+	r.frozen = true
+	all, err := r.standby.Take()
+	if err != nil || r.standby.Differs.Load() {
+		at.w.fail("a copy at node %d is not what its owner has: %v", at.number, err)
+		return &replay.State{}
+	}
+	return all
+}
+
+// inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
+// earlier process of the heir's node has taken it over.
+func inherit(p *process, of directory.Process) *replay.State {
+	was := p.w.arbiter.run[of]
+	r := p.replicas[was]
+	if r == nil || r.frozen {
+		return nil
+	}
+	p.w.trace("node %d has the log of process %d up to %d of %d", p.number, of, r.position, was.last())
+	if was.cut = new(r.position); r.position < was.written {
+		p.w.fail("node %d takes over the log of %d up to %d, which was safe up to %d", p.number, was.number, r.position, was.written)
+	}
+	was.forget(*was.cut)
+	d := p.env.Where.Load()
+	for _, o := range p.partners { // holders are filled anew, which gateway/partner does if it cannot share with them
+		o.broken = o.broken || slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Taken == of && a.In(o.at.Process) })
+	}
+	return r.end(p)
+}
+
+// promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
+// that cannot serve.
+func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
+	s := w.arbiter.real.state
+	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
+	was := w.arbiter.run[dead.Process]
+	if !dead.Copied(&heir.Member) {
+		w.fail("node %d takes over from %d, and has no copy in sync", heir.Number, dead.Number)
+	}
+	if was == nil {
+		return // it has ended before it knew that it was a member
+	}
+	if was.deposed = true; !was.dead && was.lease.Valid(was.node.monotonic()) {
+		w.fail("node %d is taken over, and has a lease", dead.Number)
+	}
+}
+
+// checkCopies checks the invariant on which all hangs: each copy that the catalog counts has the log as far as it was ever safe.
+func checkCopies(w *World) {
+	d := &w.arbiter.d
+	for _, m := range d.Members {
+		for _, c := range m.Copies {
+			owner, at := w.arbiter.run[m.Process], w.arbiter.run[c.Process]
+			if c.Member == 0 || at.dead {
+				continue
+			}
+			if r := at.replicas[owner]; r == nil || r.position < owner.written {
+				w.fail("node %d counts as a copy of %d, whose log was safe up to %d, and has %+v", c.Member, m.Number, owner.written, r)
+			}
+		}
+	}
+}
+
+// protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail.
+func protected(w *World) bool {
+	d := &w.arbiter.d
+	for _, m := range d.Members {
+		p := w.nodes[m.Number].p
+		if p == nil || p.incarnation != m.Incarnation || m.Copies[0].Member == 0 ||
+			slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && (!o.inSync || o.silent()) }) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Bare && a.Taken != 0 })
+}

@@ -1,0 +1,227 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// In whole worlds with copies a process gives its log to partners, by the rules of gateway/partner: it fills one while it serves,
+// waits for it from before the catalog hears of it until the catalog has dropped it, and drops one that is silent. A link that
+// breaks does not go on: the partner is filled anew.
+
+const (
+	partnerTick = 20
+	// maxSilence is how long a partner may have something to acknowledge.
+	maxSilence = 1500
+	// askAgain is after how long an entry is proposed again whose result has not come.
+	askAgain = 400
+	// fillChunk is how many bytes of a shard are copied at a time: so few that much happens during a fill.
+	fillChunk = 24
+	// compares is how often a slot is compared with its copy, in a partnerTick.
+	compares = 0.1
+)
+
+// partner is another process that is to have a copy of this one's shards.
+type partner struct {
+	p  *process
+	at directory.Copy
+	*link
+	log *changelog.Reader
+
+	gates  bool           // output waits for it, as the catalog may count it
+	inSync bool           // the catalog does
+	leaves bool           // it is to be dropped
+	has    map[int]uint64 // epochs of the shards that it had when it last had all
+	until  int64          // an answer is awaited so long, 0: none is
+	fill   *fill          // nil: no shard is being copied
+}
+
+// fill is a copy of a shard that is under way.
+type fill struct {
+	s    *shardNode
+	walk *engine.Walk
+}
+
+// tendPartners is the tick of a process's partners.
+func tendPartners(p *process) {
+	if !p.joined() {
+		return
+	}
+	d := p.env.Where.Load()
+	wanted, ready := placement.Partners(d.Members, p.number, d.Copies-1), true
+	for _, n := range wanted {
+		at, to := directory.Copy{Member: n, Process: d.Member(n).Process}, p.stream(n)
+		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
+		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
+			p.partners = append(p.partners, newPartner(p, at, to.to))
+		}
+		ready = ready && i >= 0 && p.partners[i].inSync
+	}
+	for _, o := range slices.Clone(p.partners) {
+		m := d.Member(o.at.Member)
+		switch unwanted := ready && !slices.Contains(wanted, m.Number); {
+		case m.Process != o.at.Process: // the catalog has dropped it with its process
+			o.end()
+		case o.leaves || o.silent() || m.State == directory.Down || unwanted:
+			o.leave()
+		default:
+			o.tick()
+		}
+	}
+}
+
+func newPartner(p *process, at directory.Copy, to *process) *partner {
+	o := &partner{p: p, at: at, link: newLink(p, to)}
+	o.log = p.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
+		if !o.gates {
+			r.Safe(end)
+		}
+		o.send(append(standby.RecordsHead(nil, end), records...))
+	})
+	o.begin = o.log.From()
+	o.acknowledged = func(position uint64) {
+		if o.gates {
+			o.log.Safe(position)
+			p.release()
+		}
+	}
+	return o
+}
+
+// tick does the next thing that the partner needs.
+func (o *partner) tick() {
+	p, d := o.p, o.p.env.Where.Load()
+	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == p.number && a.Bare })
+	switch {
+	case o.fill != nil:
+		o.copyMore()
+	case p.w.now < o.until:
+	case !o.inSync || bare:
+		o.until = p.w.now + maxSilence
+		p.log.Pass()
+		o.ask(func(has map[int]uint64, arriving []int) {
+			if o.until = 0; !o.leaves && o.fill == nil && p.env.Where.Load().Layout() == d.Layout() {
+				o.heard(has, arriving)
+			}
+		})
+	case p.w.rng.Float64() < compares:
+		o.compare()
+	}
+}
+
+// heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
+func (o *partner) heard(has map[int]uint64, arriving []int) {
+	p, d := o.p, o.p.env.Where.Load()
+	var all []directory.Kept
+	for i := range d.Assignments {
+		switch s := p.shard(i); {
+		case s.engine.Closed() && (d.Mine(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
+			return // it is about to come, and not wholly by the log
+		case s.engine.Closed():
+		case has[i] == s.engine.Epoch():
+			all = append(all, directory.Kept{Shard: i, Epoch: has[i]})
+		case p.log.Undecided() >= o.log.From():
+			p.w.Stats.Fills++
+			o.fill = &fill{s, engine.NewWalk(s.engine)}
+			o.send(standby.Begin(i, s.engine))
+			return
+		default:
+			return
+		}
+	}
+	if o.has = has; o.gates {
+		o.tell(all)
+		return
+	}
+	p.log.At(func(uint64) { o.gates = true }) // the answer to the next question shows that it has all that was ever safe
+}
+
+// copyMore copies the next piece of a shard, as standby.Fill does.
+func (o *partner) copyMore() {
+	f, log := o.fill, o.p.log
+	var ops []byte
+	done := f.walk.Gone()
+	switch {
+	case done:
+	case !f.walk.Settled():
+		ops, _ = f.walk.Next(fillChunk, false)
+	case f.walk.Finish(func(b []byte) { ops = append(ops, b...) }):
+		if done = true; log.Undecided() >= o.log.From() {
+			log.At(func(position uint64) { o.send(standby.Exact(f.s.index, f.s.engine, ops, position)) })
+		}
+	}
+	if done {
+		f.walk.End()
+		o.fill = nil
+	} else if len(ops) > 0 {
+		o.send(standby.Data(nil, f.s.index, ops))
+	}
+}
+
+// tell tells the catalog that the partner has these shards, which are all.
+func (o *partner) tell(all []directory.Kept) {
+	p, c := o.p, o.p.w.arbiter.real
+	me := c.known(p, p.number)
+	if o.until = p.w.now + askAgain; !o.inSync {
+		c.propose(p, catalog.NewCopyAdd(me, o.process(), all), func(r catalog.Result) {
+			o.until, o.inSync = 0, o.inSync || r.Refused == catalog.Accepted
+		})
+		return
+	}
+	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
+		return slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && o.has[k.Shard] != k.Epoch })
+	})
+	c.propose(p, catalog.NewCovered(me, all), nil)
+}
+
+func (o *partner) process() catalog.Process {
+	return catalog.Process{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
+}
+
+// compare has the partner compare the slots of a shard's keys with this process's, as standby.Compare does.
+func (o *partner) compare() {
+	p := o.p
+	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
+		for _, key := range keysOf(s.engine, 0) {
+			p.w.Stats.Compared++
+			p.log.At(func(uint64) { o.send(standby.Digest(s.index, s.engine, int(slotOf([]byte(key))))) })
+		}
+	}
+}
+
+// leave has the catalog drop the partner, if that may count it. Until then output waits for it.
+func (o *partner) leave() {
+	p, c := o.p, o.p.w.arbiter.real
+	if !o.leaves {
+		o.leaves, o.inSync, o.until = true, false, 0
+	}
+	switch {
+	case !o.gates:
+		o.end()
+	case p.w.now >= o.until:
+		o.until = p.w.now + askAgain
+		c.propose(p, catalog.NewCopyDrop(c.known(p, p.number), o.process(), false), func(r catalog.Result) {
+			if r.Refused == catalog.Accepted {
+				o.end()
+			}
+		})
+	}
+}
+
+// end forgets the partner.
+func (o *partner) end() {
+	p := o.p
+	if o.fill != nil {
+		o.fill.walk.End()
+	}
+	o.fill, o.leaves, o.broken = nil, true, true
+	p.partners = slices.DeleteFunc(p.partners, func(other *partner) bool { return other == o })
+	o.log.Close()
+	p.release()
+}

@@ -1,0 +1,148 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/shard/persist"
+)
+
+// In worlds with blackouts nothing is synced but for marks. Each process has a marks.Node, and the catalog's leader takes them
+// through the steps of marks.Lead. A blackout leaves of each disk what was synced and some of the rest, torn anywhere. Nodes come back in any
+// order, and go back to the last mark.
+
+const (
+	markEvery = 500
+	markHold  = 100 * time.Millisecond
+)
+
+// marked is a process as its marks.Node knows it.
+type marked struct{ p *process }
+
+func newMarks(p *process) *marks.Node {
+	return &marks.Node{Log: p.log, Disk: marked{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
+		p.after(d.Milliseconds(), func() {
+			f()
+			p.release()
+		})
+	}}
+}
+
+// Marked implements marks.Disk.
+func (marked) Marked() bool { return true }
+
+// Ready implements marks.Disk.
+func (m marked) Ready(process directory.Process, layout uint64) bool {
+	d := m.p.env.Where.Load()
+	return m.p.joined() && d.Me().Process == process && d.Layout() == layout
+}
+
+// Keep implements marks.Disk.
+func (m marked) Keep(context.Context, *catalog.Mark) (bool, error) {
+	m.p.log.Pass()
+	return false, m.p.store.Sync()
+}
+
+// marking is an attempt to make a mark.
+type marking struct {
+	c       *agreement
+	by      *process
+	nodes   []directory.Member
+	request marks.Request
+	began   int64
+}
+
+// mark begins an attempt, if there is a leader.
+func (c *agreement) mark() {
+	w, d := c.w, &c.w.arbiter.d
+	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: markHold}}
+	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
+	m.request.Mark = catalog.Mark{Number: catalog.LastMark(c.state).Number, Layout: d.Layout()}
+	if inTouch(m.by) && len(m.nodes) > 1 {
+		m.ask(marks.StepLook)
+	}
+}
+
+// ask asks all nodes for a step. The attempt goes on if all answer, and none with an error.
+func (m *marking) ask(step int) {
+	w, positions, left := m.c.w, make([]catalog.Position, len(m.nodes)), len(m.nodes)
+	for i, member := range m.nodes {
+		p, r := w.arbiter.run[member.Process], m.request
+		if r.Step, r.To = step, member.Process; p == nil {
+			return
+		}
+		remote(m.by, p, func() {
+			a, err := p.marks.Answer(context.Background(), r)
+			if p.release(); err != nil {
+				return
+			}
+			remote(p, m.by, func() {
+				positions[i] = catalog.Position{Process: member.Process, Position: a.Position, Boot: a.Boot}
+				if left--; left == 0 {
+					m.answered(step, positions)
+				}
+			})
+		})
+	}
+}
+
+// remote runs f in another process, once or never.
+func remote(from, to *process, f func()) {
+	w := from.w
+	ms := w.rng.Int64N(markHold.Milliseconds() / 2) // so that much happens between the steps of two nodes
+	if w.chance(w.o.Faults.Slow) {
+		ms = w.rng.Int64N(slowMost)
+	}
+	w.after(ms, func() { w.net.once(from.number, to.number, func() { to.run(f) }) })
+}
+
+func (m *marking) answered(step int, positions []catalog.Position) {
+	switch step {
+	case marks.StepLook:
+		m.ask(marks.StepHold)
+	case marks.StepHold:
+		m.request.Mark.Positions = positions
+		m.ask(marks.StepKeep)
+	default:
+		m.c.w.ledger.marks[m.request.Round] = madeMark{positions: m.request.Mark.Positions, began: m.began}
+		m.c.propose(m.by, catalog.NewMark(m.request.Mark), nil)
+	}
+}
+
+// blackout takes the power of all machines, if there is a mark of all processes: else a transaction may be torn, as ARCHITECTURE.md says.
+func blackout(w *World) {
+	c := w.arbiter.real
+	last := catalog.LastMark(c.state)
+	for _, m := range w.arbiter.d.Members {
+		if p := w.nodes[m.Number].p; last.Of(m.Process).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
+			return
+		}
+	}
+	w.trace("all nodes lose their power, after mark %+v", last)
+	w.Stats.Blackouts++
+	w.ledger.blackout(last)
+	c.era++
+	for _, n := range w.nodes[1:] {
+		left := n.disk.Crash(w.rng.Uint64())
+		n.crash(w.between(50, downMost))
+		n.disk, n.rewound = left, 0
+		n.boot++
+	}
+}
+
+// rewind cuts the log of a process that has not joined off at a position. The node's next process reads what is left.
+func rewind(p *process, position uint64) {
+	n, end := p.node, p.last()
+	p.w.trace("node %d goes back from %d to %d", n.number, end, position)
+	n.crash(p.w.delay())
+	if n.rewound = position; end <= position {
+		return
+	}
+	if err := persist.Rewind(n.disk, position, end); err != nil {
+		p.w.fail("node %d: %v", n.number, err)
+	}
+}
