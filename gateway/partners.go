@@ -85,7 +85,7 @@ func startPartners(g *Gateway, cfg *Config) {
 				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 			}
 			quick := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always } // else they wait for the disk
-			o := netloop.Options{Loops: 1, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Host: g.driver, Quick: quick}
+			o := netloop.Options{Loops: 1, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Outer: g.driver, Quick: quick}
 			d, err := netloop.New(o, partner.Handler{}, func() int { return 0 })
 			if err != nil { // the system has no more files, say
 				g.log.Warn("the links to partners have no event loop, and take more time", "error", err)

@@ -31,7 +31,7 @@ type Epoll struct {
 	gate      Gate
 	done      sync.WaitGroup
 	shortage  Shortage
-	hosting   hosting
+	nesting   nesting
 }
 
 // NewEpoll starts event loops. keepAlive gives the TCP keepalive of new connections in
@@ -50,7 +50,7 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	}
 	for _, l := range d.loops {
 		d.done.Add(1)
-		if g := newGuest(l, &o); g != nil {
+		if g := nest(l, &o); g != nil {
 			go g.run()
 		} else {
 			go l.run()
@@ -264,7 +264,7 @@ func (l *loop) run() {
 	defer l.driver.done.Done()
 	step := func() {}
 	if len(l.driver.loops) == 1 {
-		step = l.driver.hosting.step
+		step = l.driver.nesting.step
 	}
 	for !l.stopping {
 		n := l.wait()
@@ -344,8 +344,8 @@ func (l *loop) event(ev *unix.EpollEvent) {
 			l.accept(from)
 		}
 	}
-	if g := l.driver.hosting.guest.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
-		g.visit()
+	if g := l.driver.nesting.nested.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
+		g.runTurn()
 	}
 }
 

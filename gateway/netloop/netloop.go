@@ -81,9 +81,9 @@ type Options struct {
 	OwnProcs bool
 	// Log, if not nil, is what output waits for: see Gate.
 	Log *changelog.Log
-	// Host, if it has one loop as this driver has, runs this one's turns while they are short and it is not held up itself.
+	// Outer, if it has one loop as this driver has, runs this one's turns while they are short and it is not held up itself.
 	// Quick tells whether sessions return at once just now; any goroutine calls it.
-	Host  Driver
+	Outer Driver
 	Quick func() bool
 }
 
