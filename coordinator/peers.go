@@ -42,6 +42,10 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process,
 	switch taken := heir != nil && as != heir.Process; {
 	case taken && o.Kind == engine.OrderRun:
 		return moved(o)
+	case taken && to == where.Self && heir.Number != to:
+		// This process was taken over while it stood still. Its saga ends here, where the reply waits for a log that is never
+		// safe again. The heir may know nothing of the saga.
+		return n.participants.take(o)
 	case taken:
 		m, to, o.To = heir, heir.Number, as
 	case o.Kind == engine.OrderRun: // what has not run is lost, whatever its node has kept
