@@ -133,7 +133,7 @@ func (c *Coordinator) committedAt(l *link) {
 	}
 	c.run.stop()
 	c.fail(ErrUnknown) // what it has answered is not known
-	c.phase = committing
+	c.phase.to(committing)
 	c.tell(engine.OrderCommit)
 }
 
@@ -153,7 +153,8 @@ func (c *Coordinator) fail(why reply.Error) {
 // counts as prepared if the node goes down, waits for that.
 func (c *Coordinator) abort() {
 	c.run.stop()
-	c.phase, c.over = aborting, false
+	c.phase.to(aborting)
+	c.over = false
 	voting := c.voting()
 	if c.failure != "" && !voting {
 		c.fail(c.failure)
@@ -190,20 +191,20 @@ func (c *Coordinator) aborted() {
 	switch {
 	case c.voting(): // all that were asked have gone down: they may have committed before
 		c.fail(ErrUnknown)
-		c.phase = ended
+		c.phase.to(ended)
 	case c.failure != "":
 		c.fail(c.failure)
-		c.phase = ended
+		c.phase.to(ended)
 	case c.run.long, c.run.misled && c.call.Group != nil:
-		c.phase = ended
+		c.phase.to(ended)
 		c.leaver.Leave()
 	case c.told: // the client waits already, and perhaps not any more
 		c.run.out = reply.Writer{Proto: c.run.out.Proto}
 		c.reply()
-		c.phase = ended
+		c.phase.to(ended)
 		c.run.blocked.Anew()
 	case c.moved && c.env.directory().Epoch == c.where.Epoch:
-		c.phase = resting
+		c.phase.to(resting)
 	default:
 		c.misled = c.misled || c.run.misled
 		c.begin()
@@ -225,7 +226,7 @@ func (c *Coordinator) Fence() {
 		c.fail(ErrDown)
 	}
 	if c.phase == resting {
-		c.phase = ended
+		c.phase.to(ended)
 	}
 	c.proceed()
 }

@@ -96,19 +96,6 @@ func (f *found) InDoubt() bool { return f.inDoubt }
 // Failed tells that the reply says why the saga has failed, and is not the program's.
 func (f *found) Failed() bool { return f.failed }
 
-// phase is what the participants' next answers are for.
-type phase uint8
-
-const (
-	idle       phase = iota
-	running          // the program goes on with them
-	concluding       // it has ended: are all participants ready to commit?
-	committing       // they were, and are being told
-	aborting         // they are being told, and the call is to run again or has failed
-	resting          // until there is a newer directory
-	ended
-)
-
 // NewCoordinator returns a coordinator for a call that owns its memory. handed is
 // nil except for a call that was blocked.
 func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handed *Handed) *Coordinator {
@@ -144,7 +131,8 @@ func (c *Coordinator) Start() {
 }
 
 func (c *Coordinator) begin() {
-	c.phase, c.attempt, c.where = running, c.env.attempts.Add(1), c.env.directory()
+	c.phase.to(running)
+	c.attempt, c.where = c.env.attempts.Add(1), c.env.directory()
 	c.links, c.found, c.round = c.links[:0], found{began: c.env.Pulse.now()}, round{at: c.at[:0]}
 	if plan := c.env.plan(c.call); plan != nil && c.handed == nil {
 		c.run = &c.planned
@@ -175,7 +163,7 @@ func (c *Coordinator) proceed() {
 			c.conclude()
 		case committing:
 			c.leave()
-			c.phase = ended
+			c.phase.to(ended)
 		case aborting:
 			c.aborted()
 		default:
@@ -193,7 +181,8 @@ func (c *Coordinator) advance() {
 	case !more && c.run.undo:
 		c.failure, c.over = ErrUndone, true
 	case !more:
-		c.phase, c.errs = concluding, 0
+		c.phase.to(concluding)
+		c.errs = 0
 	case c.run.ask != nil:
 		c.post(c.run.ask)
 	default:
@@ -269,7 +258,7 @@ func (c *Coordinator) askToPrepare() bool {
 // nobody can see the others before they have committed, as their keys are locked. It comes second,
 // as it must wait until what this node has changed is in its log.
 func (c *Coordinator) commit() {
-	c.phase = committing
+	c.phase.to(committing)
 	c.tell(engine.OrderCommit)
 	c.reply()
 }
@@ -293,7 +282,7 @@ func (c *Coordinator) release() {
 		o.Quiet = true
 		c.port.Order(l.to, l.process, o)
 	}
-	c.phase = ended
+	c.phase.to(ended)
 }
 
 // enter makes the saga count in its era until it has committed everywhere. One that aborts need
