@@ -119,6 +119,17 @@ func (c *Config) Validate() error {
 // section of README for the measurement.
 const DefaultShards = 16
 
+// ShardsFor returns the number of shards for a cluster that begins with so many nodes: a power of two, with which each has four
+// or more. So sizes can be levelled, and the cluster can grow fourfold.
+func ShardsFor(nodes int) int {
+	const perNode = 4
+	shards := DefaultShards
+	for shards < maxShards && shards/perNode < nodes {
+		shards *= 2
+	}
+	return shards
+}
+
 // tickEvery is how often shards look for expired keys and memory to free.
 const tickEvery = 100 * time.Millisecond
 

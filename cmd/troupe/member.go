@@ -35,7 +35,8 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Cluster, "cluster", "troupe", "`name` of the cluster; nodes of other names are left alone")
 	f.StringVar(&m.Name, "name", "", "the node's own `name` in the cluster (its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "where the node is, a `name` of a rack or a data centre; shards are spread over zones")
-	f.IntVar(&m.shards, "shards", gateway.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes")
+	f.IntVar(&m.shards, "shards", gateway.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
+		"no more nodes than that can have keys; with --bootstrap-expect the default is at least four for each node")
 	f.IntVar(&m.Copies, "copies", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
 		"CONFIG SET copies changes it", directory.MaxCopies, directory.DefaultCopies))
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
@@ -65,6 +66,9 @@ var errKeys = errors.New("nodes that speak over a network need --gossip-key, --t
 // apply makes the node's configuration of the flags.
 func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startup(cmd.OutOrStdout(), time.Now)
+	if !cmd.Flags().Changed("shards") {
+		cfg.Shards = gateway.ShardsFor(m.Expect)
+	}
 	binds, err := gateway.Binds(cfg.Bind)
 	if err := cmp.Or(err, m.findFiles(cfg)); err != nil {
 		return err

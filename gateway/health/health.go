@@ -70,7 +70,7 @@ func Judge(c *Cluster) []Finding {
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
 	noQuorum, unserved, ofNodes(diskFull), gone, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
-	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), versions, importing,
+	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
 // silenced tells whether the setting alert-silence names a finding, with a time that has not come.
@@ -181,6 +181,18 @@ func heldOnce(c *Cluster) *Finding {
 	return &Finding{
 		Name: "held_once", Level: Warn, Say: fmt.Sprintf("%s held only once.", are(short, "shard")),
 		Why: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done.",
+	}
+}
+
+// fewShards are nodes that can get no shard.
+func fewShards(c *Cluster) *Finding {
+	shards, nodes := len(c.Status.Shards), keepers(c.Status)
+	if shards == 0 || nodes <= shards {
+		return nil
+	}
+	return &Finding{
+		Name: "few_shards", Level: Warn, Say: fmt.Sprintf("There are more nodes than shards: %d of %d can serve no keys of their own.", nodes-shards, nodes),
+		Why: "The number of shards never changes. Found another cluster with more `--shards`, and bring the keys there with `troupe backup` and `troupe restore`.",
 	}
 }
 

@@ -64,8 +64,9 @@ func TestJudge(t *testing.T) {
 				}
 			}
 		}, Warn, []string{"b is gone. All data is served."}, "TROUPE FORGET b"},
-		"a copy lacks": {2, func(st *session.ClusterStatus) { st.Nodes[0].CopiedBy = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
-		"no majority":  {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Bad, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
+		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
+		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].CopiedBy = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
+		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Bad, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := three(c.copies)

@@ -124,7 +124,7 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 			continue
 		}
 		why := session.WhyMoved(is)
-		if is.Home != 0 || was.Home != 0 {
+		if is.Lender != 0 || was.Lender != 0 {
 			why = "rest"
 		}
 		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Owner && w.to == is.Owner && w.why == why })
