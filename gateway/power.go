@@ -75,7 +75,7 @@ func (p *power) recall() {
 	defer p.s.mu.Unlock()
 	d := p.g.Node.Env.Where.Load()
 	for i, a := range d.Assignments {
-		if was, ok := p.s.found.Parted[i]; ok && a.Home == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
+		if was, ok := p.s.found.Parted[i]; ok && a.Lender == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
 			p.s.partners.Keep(i, was.Epoch, was.KS)
 			delete(p.s.found.Parted, i)
 		}

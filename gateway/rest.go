@@ -69,7 +69,7 @@ func mine(d *directory.Directory) (own []int, lent int) {
 	for i, a := range d.Assignments {
 		switch {
 		case a.Owner != d.Self:
-		case a.Home != 0:
+		case a.Lender != 0:
 			lent++
 		default:
 			own = append(own, i)

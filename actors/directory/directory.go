@@ -151,8 +151,8 @@ type Assignment struct {
 	Bare bool
 	// Holders are the copies that have a Bare shard all the same, and zero values.
 	Holders [MaxCopies - 1]Process
-	// Home is the member that has lent the shard for the time of its rest, 0: none has.
-	Home Number
+	// Lender is the member that has lent the shard for the time of its rest, 0: none has.
+	Lender Number
 	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
 	Why uint8
 }

@@ -35,15 +35,15 @@ func rest(w *World) {
 	d := &w.arbiter.d
 	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
 	to := d.Member(x.from.number).Copies[0].Member
-	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Home != 0 && a.Home != a.Owner }); i >= 0 {
-		x.from, to, x.lent = w.nodes[d.Assignments[i].Owner].p, d.Assignments[i].Home, false
+	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Lender != 0 && a.Lender != a.Owner }); i >= 0 {
+		x.from, to, x.lent = w.nodes[d.Assignments[i].Owner].p, d.Assignments[i].Lender, false
 	}
 	if to == 0 || !x.from.node.mayFail() {
 		return
 	}
 	x.to, x.epochs = w.nodes[to].p, make([]uint64, len(d.Assignments))
 	for i, a := range d.Assignments {
-		if a.Owner == x.from.number && (x.lent || a.Home == to) {
+		if a.Owner == x.from.number && (x.lent || a.Lender == to) {
 			x.epochs[i] = a.Epoch
 		}
 	}
@@ -102,7 +102,7 @@ func (x *exchange) commit() {
 		}
 		a := directory.Assignment{Owner: x.to.number, Epoch: epoch + 1, Since: epoch + 1, Taken: m.Process}
 		if x.lent {
-			a.Home = p.number
+			a.Lender = p.number
 			w.Stats.Lent++
 		} else {
 			w.Stats.Returned++

@@ -94,8 +94,8 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
 		case p.Taken != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.Taken }) != nil:
 			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.Taken)
-		case p.Home == p.Owner || p.Home != 0 && s.ByNumber(p.Home) == nil:
-			return fmt.Errorf("shard %d: %d has lent it", i, p.Home)
+		case p.Lender == p.Owner || p.Lender != 0 && s.ByNumber(p.Lender) == nil:
+			return fmt.Errorf("shard %d: %d has lent it", i, p.Lender)
 		case p.Since > p.Epoch || p.Brought > s.applied:
 			return fmt.Errorf("shard %d: where its data comes from makes no sense", i)
 		case p.To == 0 && p.MoveID == 0:

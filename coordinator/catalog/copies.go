@@ -220,8 +220,8 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		if p.Owner != dead.Number {
 			continue
 		}
-		if p.Owner = heir.Number; p.Home == heir.Number {
-			p.Home = 0
+		if p.Owner = heir.Number; p.Lender == heir.Number {
+			p.Lender = 0
 		}
 		p.Epoch++
 		if p.Taken = dead.Process; p.In(heir.Process) {

@@ -203,7 +203,7 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 
 // empty makes a shard begin anew under its epoch.
 func (p *shard) empty(at int64) {
-	p.Since, p.Brought, p.Taken, p.Bare, p.Home = p.Epoch, 0, 0, false, 0
+	p.Since, p.Brought, p.Taken, p.Bare, p.Lender = p.Epoch, 0, 0, false, 0
 	p.Holders = holders{}
 	p.lose(at)
 }

@@ -56,7 +56,7 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	}
 	to := s.ByNumber(p.To)
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
-	p.Taken, p.Home, p.Bare = 0, 0, s.level < levelOfWholeMoves && to.copiedAtAll() && to.copied > p.MoveID
+	p.Taken, p.Lender, p.Bare = 0, 0, s.level < levelOfWholeMoves && to.copiedAtAll() && to.copied > p.MoveID
 	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID

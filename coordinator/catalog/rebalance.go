@@ -127,8 +127,8 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Owner: p.Owner, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
-		if p.Home != 0 { // it goes back without a move
-			shards[i].Owner, shards[i].Pinned = p.Home, true
+		if p.Lender != 0 { // it goes back without a move
+			shards[i].Owner, shards[i].Pinned = p.Lender, true
 		}
 		if p.To == 0 {
 			continue

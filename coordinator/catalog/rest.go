@@ -50,8 +50,8 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 // keepLent makes shards stay where they are that a member has lent.
 func keepLent(s *State, by directory.Number) {
 	for i := range s.shards {
-		if s.shards[i].Home == by {
-			s.shards[i].Home = 0
+		if s.shards[i].Lender == by {
+			s.shards[i].Lender = 0
 		}
 	}
 }
@@ -93,10 +93,10 @@ func handOver(s *State, e *troupev1.CatalogHandOver) Result {
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Owner, p.To, p.MoveID, p.Home, p.Holders = to.Number, 0, 0, 0, holders{}
+		p.Owner, p.To, p.MoveID, p.Lender, p.Holders = to.Number, 0, 0, 0, holders{}
 		p.Since, p.Brought, p.Taken, p.Bare = p.Epoch, s.applied, owner.Process, true
 		if e.GetLent() {
-			p.Home = owner.Number
+			p.Lender = owner.Number
 		}
 	}
 	return changed()

@@ -299,8 +299,8 @@ func show(s *State) string {
 		if p.Bare {
 			b.WriteString(" bare")
 		}
-		if p.Home != 0 {
-			fmt.Fprintf(&b, " lent by %d", p.Home)
+		if p.Lender != 0 {
+			fmt.Fprintf(&b, " lent by %d", p.Lender)
 		}
 		if p.To != 0 {
 			fmt.Fprintf(&b, " to %d move %d", p.To, p.MoveID)

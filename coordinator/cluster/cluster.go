@@ -23,7 +23,7 @@ type Cluster struct {
 	id          identity
 	incarnation uint64
 	started     time.Time
-	home        *home
+	folder      *folder
 	had         []catalog.Keys // what the last process had, as far as this node knows
 	before      before
 	store       *store
@@ -87,15 +87,15 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 // start is Start; end ends ctx.
 func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error {
 	var err error
-	if c.id, c.home, err = open(&c.o); err != nil {
+	if c.id, c.folder, err = open(&c.o); err != nil {
 		return err
 	}
 	c.store = newStore(c.id.ID)
-	if c.before.ended, err = c.home.begin(c.incarnation); err != nil {
+	if c.before.ended, err = c.folder.begin(c.incarnation); err != nil {
 		return err
 	}
 	if c.o.Dir != "" {
-		c.had = c.home.readKeys()
+		c.had = c.folder.readKeys()
 	}
 	if err := c.startTransport(); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error 
 // resume starts the replica of an existing log, and returns when that has applied what the log knows to be
 // committed. It gives up a log without a cluster: the node ended before it was a member.
 func (c *Cluster) resume(ctx context.Context) error {
-	if len(c.home.log.Groups()) == 0 {
+	if len(c.folder.log.Groups()) == 0 {
 		return nil
 	}
 	if err := c.startReplica(false); err != nil {
@@ -172,7 +172,7 @@ const resumeEvery = 5 * time.Millisecond
 func (c *Cluster) startReplica(bootstrap bool) error {
 	id := c.id.RaftID
 	r, err := runner.Start(runner.Config{
-		Log: c.home.log, Bootstrap: bootstrap,
+		Log: c.folder.log, Bootstrap: bootstrap,
 		Replica: replica.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
 			Warn: func(format string, args ...any) { c.o.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
@@ -299,8 +299,8 @@ func (c *Cluster) Stop() {
 	if c.transport != nil {
 		c.transport.Stop()
 	}
-	if c.home != nil {
-		errs = append(errs, c.home.close())
+	if c.folder != nil {
+		errs = append(errs, c.folder.close())
 	}
 	if err := errors.Join(errs...); err != nil {
 		c.o.Logger.Warn("the node's part in the cluster has not ended well", "error", err)

@@ -61,7 +61,7 @@ func (c *Cluster) giveUpLog() error {
 	c.raft().Stop()
 	c.replica.Store(nil)
 	c.store.reset()
-	renewed, err := c.home.renew(c.id)
+	renewed, err := c.folder.renew(c.id)
 	c.id.RaftID = renewed.RaftID // others read the rest already
 	return err
 }

@@ -60,8 +60,8 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 	}
 }
 
-// visit serves a guest until it has what it has lent, and is not one any more.
-func (o *partner) visit(ctx context.Context, l *link) error {
+// serveGuest serves a guest until it has what it has lent, and is not one any more.
+func (o *partner) serveGuest(ctx context.Context, l *link) error {
 	for {
 		if err := o.giveBack(ctx, l); err != nil {
 			return err
@@ -77,9 +77,9 @@ func (o *partner) visit(ctx context.Context, l *link) error {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
-func lentBy(d *directory.Directory, home directory.Number) (lent []int) {
+func lentBy(d *directory.Directory, lender directory.Number) (lent []int) {
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.Home != 0 && (a.Home == home || home == 0) {
+		if a.Owner == d.Self && a.Lender != 0 && (a.Lender == lender || lender == 0) {
 			lent = append(lent, i)
 		}
 	}
@@ -168,7 +168,7 @@ const exchangeFor = 2 * time.Second
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
 func (p *Partners) Exchange(ctx context.Context, shard int, to directory.Number) bool {
 	d := p.o.Where.Load()
-	if d.Assignments[shard].Home != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
+	if d.Assignments[shard].Lender != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeFor)

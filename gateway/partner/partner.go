@@ -113,7 +113,7 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 		o.p.o.Log.Remind(id)
 	}
 	if o.guest {
-		err := o.visit(ctx, l)
+		err := o.serveGuest(ctx, l)
 		l.fail(err)
 		l.log.Close()
 		return false, err
@@ -281,7 +281,9 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 // them.
 func (o *partner) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
-	bare := func(a directory.Assignment) bool { return a.Owner == d.Self && a.Bare && (a.Home == 0 || d.Copies > 2) }
+	bare := func(a directory.Assignment) bool {
+		return a.Owner == d.Self && a.Bare && (a.Lender == 0 || d.Copies > 2)
+	}
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil
 	}

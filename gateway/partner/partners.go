@@ -141,8 +141,8 @@ func (p *Partners) choose(d *directory.Directory) {
 	wanted := map[directory.Copy]bool{} // false: a guest
 	if d.Me() != nil {
 		for _, a := range d.Assignments {
-			if home := d.Member(a.Home); a.Owner == d.Self && home != nil && home.State == directory.Up {
-				wanted[directory.Copy{Member: home.Number, Process: home.Process}] = false
+			if lender := d.Member(a.Lender); a.Owner == d.Self && lender != nil && lender.State == directory.Up {
+				wanted[directory.Copy{Member: lender.Number, Process: lender.Process}] = false
 			}
 		}
 		for _, n := range placement.Partners(d.Members, d.Self, d.Copies-1) {
@@ -203,7 +203,7 @@ func (p *Partners) tidy(d *directory.Directory) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n, was := range p.parted {
-		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.Home != d.Self || a.Epoch > was.epoch+1 {
+		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.Lender != d.Self || a.Epoch > was.epoch+1 {
 			delete(p.parted, n)
 			p.done.Go(was.ks.Close)
 		}
