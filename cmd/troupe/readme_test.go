@@ -10,8 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway"
 )
 
-// TestReadmeTellsWhatWorks: the commands in README's table of what works are there, and
-// those that it calls missing are not.
+// TestReadmeTellsWhatWorks: the commands in README's table of what works are there.
 func TestReadmeTellsWhatWorks(t *testing.T) {
 	text, err := os.ReadFile("../../README.md")
 	if err != nil {
@@ -24,11 +23,11 @@ func TestReadmeTellsWhatWorks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Stop()
-	_, table, _ := strings.Cut(string(text), "| | works | not yet |")
+	_, table, _ := strings.Cut(string(text), "## What works\n\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	looked := 0
 	for row := range strings.Lines(table) {
-		for column, cell := range strings.Split(row, "|") {
+		for cell := range strings.SplitSeq(row, "|") {
 			for _, words := range regexp.MustCompile("`[A-Z ]+`").FindAllString(cell, -1) {
 				var args [][]byte
 				for _, w := range strings.Fields(strings.Trim(words, "`")) {
@@ -38,8 +37,8 @@ func TestReadmeTellsWhatWorks(t *testing.T) {
 				if info != nil && len(args) > 1 {
 					info = info.Sub(args[1])
 				}
-				if works := column == 2; works != (info != nil) {
-					t.Errorf("%s: README says that it works: %v", words, works)
+				if info == nil {
+					t.Errorf("README says that %s works", words)
 				}
 				looked++
 			}
