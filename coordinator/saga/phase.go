@@ -41,6 +41,7 @@ var transitions = [ended + 1][]phase{
 		resting,    // the same, but the directory that has misled this attempt is still the newest
 		ended,      // the call has failed, or goes on elsewhere
 		committing, // too late: the participants have committed by themselves
+		aborting,   // the coordinator has panicked, and tells all again
 	},
 	resting: {
 		running,    // a tick
