@@ -22,6 +22,7 @@ type moment struct {
 	// What happened is lost if the process at crashes before its log is written up to after.
 	at    *process
 	after uint64
+	wrote bool // a task of its saga has changed something
 	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
 }
 

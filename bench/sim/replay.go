@@ -87,7 +87,7 @@ func newReference(w *World) (*reference, func()) {
 // before and those who began after that are not told apart.
 func (r *reference) compare(o *op) {
 	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.words[1:], r.forgetful) {
-		if o.replied {
+		if o.replied || !o.moment.wrote {
 			return
 		}
 		o.watch = nil // its participants have committed it, so it has not failed

@@ -68,15 +68,16 @@ func (p *process) replied(o *op, text string) {
 
 // ran notes that a saga has run a task. Once the last one has run, all its locks are there
 // together: this is the moment of the call, if it takes effect.
-func (w *World) ran(id engine.SagaID, attempt uint64) {
-	o := w.calls[id]
+func (w *World) ran(t *engine.Task) {
+	o, attempt := w.calls[t.Saga], t.Attempt
 	if o == nil || attempt < o.attempt || o.moment != nil && o.moment.sure {
 		return
 	}
+	wrote := t.Wrote || attempt == o.attempt && o.moment != nil && o.moment.wrote
 	if o.attempt = attempt; o.moment != nil {
 		w.unhappened(o)
 	}
-	w.happened(o)
+	w.happened(o).wrote = wrote
 }
 
 // committed notes that a saga commits at a shard.
