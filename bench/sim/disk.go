@@ -68,6 +68,7 @@ func (s *storage) open(p *process) {
 	})
 	for i := range found.Prepared {
 		p.w.Stats.Revived++
+		s.changed[found.Prepared[i].Saga] = false
 		p.w.trace("node %d: saga %d was prepared", p.number, found.Prepared[i].ID)
 	}
 	if s.past, err = coordinator.NewPast(0, &found.State); err != nil {
