@@ -93,6 +93,10 @@ func (n *Coordinators) Stir() {
 	})
 }
 
+// Abandon unwinds the programs of all sagas, each of which has a goroutine. It is for the simulator, whose processes crash while
+// the program goes on. Nothing may use n any more.
+func Abandon(n *Coordinators) { n.each(func(c *instance) { c.coordinator.Abandon() }) }
+
 // each calls f with all sagas that have not ended, the oldest first.
 func (n *Coordinators) each(f func(*instance)) {
 	n.mu.Lock()

@@ -17,11 +17,12 @@ type node struct {
 	started      int64 // its last process
 	incarnations uint64
 	pausedUntil  int64
-	illUntil     int64        // it is in trouble, or was a short while ago
-	boot         uint64       // counts the starts of the machine
-	rewound      uint64       // where it has cut off its log since then, 0: nowhere
-	p            *process     // nil while none runs
-	disk         *disk.Memory // what its processes have written, nil: it has none
+	illUntil     int64                       // it is in trouble, or was a short while ago
+	boot         uint64                      // counts the starts of the machine
+	rewound      uint64                      // where it has cut off its log since then, 0: nowhere
+	sagas        []*coordinator.Coordinators // of all its processes
+	p            *process                    // nil while none runs
+	disk         *disk.Memory                // what its processes have written, nil: it has none
 }
 
 // process is what runs on a node: a gateway for clients, coordinators, and shards,
@@ -83,6 +84,7 @@ func (n *node) start() {
 	}
 	p.open(p)
 	p.sagas = coordinator.New(p.env, base{p})
+	n.sagas = append(n.sagas, p.sagas)
 	p.sagas.SetPeers(links{p})
 	if p.past != nil {
 		p.past.Revive(p.sagas)

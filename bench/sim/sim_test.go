@@ -4,9 +4,12 @@ import (
 	"flag"
 	"os"
 	"reflect"
+	"runtime"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 var (
@@ -240,6 +243,22 @@ func TestEveryArrow(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Worlds leave no goroutines, which would keep their memory: thousands of them run in one process.
+func TestWorldsLeaveNothing(t *testing.T) {
+	before := runtime.NumGoroutine()
+	for _, k := range worldKinds {
+		for seed := range uint64(3) {
+			run(t, k.options(t, seed))
+		}
+	}
+	for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			_ = pprof.Lookup("goroutine").WriteTo(t.Output(), 1)
+			t.FailNow()
+		}
 	}
 }
 

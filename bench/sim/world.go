@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -339,6 +340,9 @@ func (w *World) close() {
 	for _, n := range w.nodes[1:] {
 		if n.p != nil {
 			n.p.close()
+		}
+		for _, sagas := range n.sagas {
+			coordinator.Abandon(sagas)
 		}
 	}
 }
