@@ -205,9 +205,9 @@ func (r *Replay) Records(records []byte, end uint64) error {
 }
 
 // Now is Records for a few records, which the caller's goroutine carries out, and keeps the memory of. It returns
-// false, and does nothing, if earlier ones are still to be carried out.
+// false, and does nothing, if earlier ones are still to be carried out, or if these commit a large saga.
 func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
-	if !r.workers.idle() {
+	if !r.workers.idle() || commitsMuch(r, records) {
 		return false, nil
 	}
 	r.workers.now = true

@@ -48,6 +48,26 @@ func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 	return nil
 }
 
+// maxAtOnce is how many bytes of operations of prepared sagas Now carries out, which takes some milliseconds.
+const maxAtOnce = 256 << 10
+
+// commitsMuch tells whether records commit prepared sagas with more than that. A commit is short whatever it stands for.
+func commitsMuch(r *Replay, records []byte) bool {
+	if len(r.sagas) == 0 {
+		return false
+	}
+	size := 0
+	_ = changelog.Each(records, func(rec *changelog.Record) error { // who carries them out meets the error, too
+		if i, known := r.sagas[rec.Saga]; known && rec.Kind == changelog.Committed {
+			for _, p := range r.prepared[i].Parts {
+				size += len(p.Operations)
+			}
+		}
+		return nil
+	})
+	return size > maxAtOnce
+}
+
 // keptGone is from how many concluded sagas on their memory is used again.
 const keptGone = 256
 
