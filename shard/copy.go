@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -20,6 +21,8 @@ type Copy struct {
 	Exact func(e *engine.Engine, rest []byte, at Point)
 	// Load, if not nil, returns how many commands the node has run. While it grows the copy makes pauses.
 	Load func() uint64
+	// Rest, if not 0, stands for copyRest.
+	Rest int
 }
 
 // Point is where in the node's log a copy is exact. The log's readers have got the records up to there, and no others.
@@ -104,7 +107,7 @@ func (p *copying) next() error {
 	if p.Load != nil {
 		if now := p.Load(); now != p.seen {
 			p.seen = now
-			time.Sleep(copyRest * time.Since(began))
+			time.Sleep(time.Duration(cmp.Or(p.Rest, copyRest)) * time.Since(began))
 		}
 	}
 	return nil
