@@ -1,0 +1,122 @@
+package robustness
+
+import (
+	"context"
+	"flag"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+var pauses = flag.Int("pauses", 2, "how often TestPausesAroundTheLease stops a node")
+
+// registers are counters that clients increment and read. None ever goes back, and no two increments get the same value.
+type registers struct {
+	t    *testing.T
+	keys []string
+
+	mu    sync.Mutex
+	floor map[string]int64 // the highest value that any client has been told
+	given map[counted]bool // by increments
+}
+
+type counted struct {
+	key   string
+	value int64
+}
+
+// use sends pipelines to a node until ctx ends, and connects again when it must.
+func (r *registers) use(ctx context.Context, addr string) {
+	for ctx.Err() == nil {
+		if c, err := wire.Dial(addr, patience); err == nil {
+			for ctx.Err() == nil && r.round(c) {
+			}
+			c.Close()
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// round sends one pipeline, of commands on one key and of a transaction, and tells whether the connection has lasted.
+func (r *registers) round(c *wire.Conn) bool {
+	a, b := r.keys[rand.IntN(len(r.keys))], r.keys[rand.IntN(len(r.keys))]
+	r.mu.Lock()
+	floorA, floorB := r.floor[a], r.floor[b]
+	r.mu.Unlock()
+	var replies [8]wire.Value
+	err := c.SendRaw([]byte("GET " + a + "\r\nINCR " + a + "\r\nMGET " + a + " " + b + "\r\nMULTI\r\nINCR " + a + "\r\nINCR " + b + "\r\nEXEC\r\nGET " + b + "\r\n"))
+	for i := 0; i < len(replies) && err == nil; i++ {
+		replies[i], err = c.Read(patience)
+	}
+	r.saw(a, floorA, replies[0])
+	r.saw(a, floorA, replies[1])
+	r.saw(b, floorB, replies[7])
+	for _, both := range [][]wire.Value{replies[2].Elems, replies[6].Elems} {
+		if len(both) == 2 {
+			r.saw(a, floorA, both[0])
+			r.saw(b, floorB, both[1])
+		}
+	}
+	time.Sleep(rand.N(5 * time.Millisecond))
+	return err == nil
+}
+
+// saw takes a reply to a command that was sent when the register was known to have reached floor. Errors say nothing.
+func (r *registers) saw(key string, floor int64, v wire.Value) {
+	n, err := strconv.ParseInt(string(v.Text), 10, 64)
+	if err != nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n < floor {
+		r.t.Errorf("%s is %d after it was %d", key, n, floor)
+	}
+	if r.floor[key] = max(r.floor[key], n); v.Kind == wire.Int {
+		if r.given[counted{key, n}] {
+			r.t.Errorf("two increments have made %s %d", key, n)
+		}
+		r.given[counted{key, n}] = true
+	}
+}
+
+// TestPausesAroundTheLease: a node stands still, mostly for about as long as it takes to take it over, while clients of its own and of the
+// others count. It answers nothing from before, and acknowledges nothing that is lost.
+func TestPausesAroundTheLease(t *testing.T) {
+	t.Parallel()
+	c := copied(t, 3)
+	r := &registers{t: t, floor: map[string]int64{}, given: map[counted]bool{}}
+	for _, n := range c.nodes {
+		r.keys = append(r.keys, c.keyOf(n, "one"), c.keyOf(n, "other"))
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for i := range 3 * len(c.nodes) {
+		addr := c.nodes[i%len(c.nodes)].addr()
+		clients.Go(func() { r.use(ctx, addr) })
+	}
+	for i := range *pauses {
+		pause := [...]time.Duration{2000*time.Millisecond + rand.N(600*time.Millisecond), 2600*time.Millisecond + rand.N(2*time.Second),
+			2000*time.Millisecond + rand.N(time.Second), 100*time.Millisecond + rand.N(10*time.Second)}[i%4]
+		victim := c.nodes[rand.IntN(len(c.nodes))]
+		time.Sleep(warmUp)
+		victim.signal(syscall.SIGSTOP)
+		time.Sleep(pause)
+		victim.signal(syscall.SIGCONT)
+		time.Sleep(warmUp)
+		c.settle(c.nodes...)
+		c.inSync(c.nodes...)
+	}
+	stop()
+	clients.Wait()
+	if t.Logf("%d increments", len(r.given)); len(r.given) == 0 {
+		t.Error("nothing was counted")
+	}
+}
