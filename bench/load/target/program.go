@@ -67,7 +67,7 @@ func start(what, addr, dir, path string, args ...string) (*program, error) {
 
 // environment is this process's own without the variables that stand for flags
 // of troupe: what a server is told stands on its command line. But that it saves no
-// keys, older ones do not know; and the numbers of copies and shards are what people compare.
+// keys and writes no log, older ones do not know; and the numbers of copies and shards are what people compare.
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
@@ -75,7 +75,7 @@ func environment() []string {
 			kept = append(kept, v)
 		}
 	}
-	return append(kept, `TROUPE_SAVE=""`)
+	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no")
 }
 
 // await calls ready until it succeeds, the process ends, or time is up.
