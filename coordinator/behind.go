@@ -58,10 +58,10 @@ type inTurn struct {
 
 // Done implements Driver.
 func (t *inTurn) Done(ticket uint64, out []byte) {
-	t.Driver.Done(ticket, out)
 	if n := slices.IndexFunc(t.c.members[t.i+1:], func(m member) bool { return m.driver == t.Driver }); n >= 0 {
-		driveInTurn(t.c, t.i+1+n)
+		defer driveInTurn(t.c, t.i+1+n) // also after a panic, as nobody else would
 	}
+	t.Driver.Done(ticket, out)
 }
 
 // driveInTurn makes a client's calls of a group run by themselves, from the group's i-th on.
