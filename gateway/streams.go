@@ -87,5 +87,5 @@ func (g *Gateway) Joined(number directory.Number) bool {
 	return number == g.Node.Env.Where.Load().Self || g.streams.Reachable(number)
 }
 
-// commands returns how many commands this node of a cluster has run, for clients of any node.
-func (g *Gateway) commands() uint64 { return g.Server.Stats.Commands.Load() + g.streams.Served() }
+// commandsRun returns how many commands a node of a cluster has run, for clients of any node.
+func commandsRun(g *Gateway) uint64 { return g.Server.Stats.Commands.Load() + g.streams.Served() }

@@ -27,7 +27,7 @@ var largeTypes = map[string]size{
 	"bench/sim.Stats":               {25, 1},
 	"bench/sim.World":               {17, 36},
 	"bench/sim.client":              {7, 40},
-	"bench/sim.op":                  {20, 4},
+	"bench/sim.op":                  {19, 4},
 	"bench/sim.process":             {14, 32},
 	"coordinator.Coordinators":      {10, 30},
 	"coordinator/catalog.State":     {13, 59},

@@ -80,13 +80,17 @@ func (b base) Began(id engine.SagaID, call *saga.Call, tickets []uint64) {
 		delete(b.p.submitted, call)
 	case 1:
 		o = b.p.tickets[tickets[0]]
-		o.group = nil // which has failed, if there was one
+		if g := o.group; g != nil { // which has failed, or left this call out
+			i := slices.Index(g.members, o)
+			o.apart = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.Apart
+		}
+		o.group = nil
 		if o.moment != nil {
 			w.unhappened(o) // what it has read when it left its event loop counts for nothing
 		}
 	default:
 		w.Stats.Groups++
-		o = &op{at: b.p}
+		o = &op{at: b.p, grouping: grouping{calls: call.Group}}
 		for _, t := range tickets {
 			m := b.p.tickets[t]
 			m.group = o

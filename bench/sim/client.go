@@ -23,9 +23,8 @@ type op struct {
 	began   int64        // by the true clock
 	epochs  []uint64     // of shards, as its node knew them when it began
 	attempt uint64       // of its saga, the last that has run something
-	members []*op        // of a group, which has no client
-	group   *op          // of which it is a member
 	waits   bool         // the gateway knows that the client waits
+	grouping
 
 	moment  *moment // not nil once it has taken effect
 	replied bool
@@ -33,6 +32,14 @@ type op struct {
 	blocked bool   // the reply is that the client waits
 	undone  bool   // the reply is that nothing was done
 	unsure  bool   // the reply is that it is unknown what was done
+}
+
+// grouping is what an op has to do with groups.
+type grouping struct {
+	members []*op       // of a group, which has no client
+	calls   *saga.Group // of a group
+	group   *op         // of which it is a member
+	apart   bool        // its group has left it out, see saga.Apart
 }
 
 func (o *op) String() string {

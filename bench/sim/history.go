@@ -104,7 +104,7 @@ func (w *World) check() {
 		if m.op != nil && m.op.undone {
 			w.fail("took effect, and its client was told that nothing was done: %v", m.op)
 		}
-		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.moment != nil }) {
+		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.moment != nil && !m.apart }) {
 			w.fail("took effect, and so did members of it by themselves: %v", o)
 		}
 	}

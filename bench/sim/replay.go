@@ -42,7 +42,9 @@ func (w *World) replay() {
 			r.forget(m)
 		case m.op.members != nil:
 			for _, o := range m.op.members {
-				r.compare(o)
+				if !o.apart {
+					r.compare(o)
+				}
 			}
 		default:
 			r.compare(m.op)

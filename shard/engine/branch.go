@@ -203,6 +203,36 @@ func (e *Engine) expires(b *branch, t *Task) (waits bool) {
 	return waits
 }
 
+// expireShared removes the expired keys of a task that only reads, before its steps and as a record of its own. As a change of the
+// saga it would be in the log only when that ends: others who share the key could say that it is gone, and a copy that takes
+// over have it still.
+func expireShared(e *Engine, t *Task) {
+	before := e.KS.ExpiredTotal()
+	expire := func(db int, name []byte) {
+		var k keyspace.Key
+		if e.KS.Key(&k, db, name); e.KS.Due(&k) {
+			e.KS.Peek(new(k)) // so that k itself is not on the heap
+		}
+	}
+	for i := range t.Steps {
+		s := &t.Steps[i]
+		if e.KS.Volatile(s.DB) == 0 {
+			continue
+		}
+		if s.Each == nil {
+			expire(s.DB, s.Args[s.Key])
+		}
+		for name, rest := []byte(nil), s.Each; len(rest) > 0; {
+			name, rest = rest.Next()
+			expire(s.DB, name)
+		}
+	}
+	if e.KS.ExpiredTotal() != before {
+		e.record()
+		e.appendLog()
+	}
+}
+
 // runTask runs the steps of a task whose locks are all there. If one panics the task
 // fails, and the panic goes on to the shard's supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
@@ -215,6 +245,9 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.Alone++
 		e.hold(b, t)
 		return
+	}
+	if b.reads && !t.wantsAll() {
+		expireShared(e, t)
 	}
 	result, ready := Failed, len(e.ready)
 	e.branches.running, b.waits = b, nil

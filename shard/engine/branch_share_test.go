@@ -72,9 +72,9 @@ func TestEndedStaysEnded(t *testing.T) {
 	p.do(p.read(4, "GET a"), "4 waits")
 	p.ExpectEvents("set a", "expire a")
 	p.abort(2, "3 ran $-1", "4 ran $-1")
-	p.ExpectEvents() // held back
+	p.ExpectEvents("expired a") // at once: it is no change of the saga
 	p.abort(3)
-	p.ExpectEvents("expired a")
+	p.ExpectEvents()
 	if n := p.Engine.KS.Len(0); n != 0 {
 		t.Errorf("%d keys are there once more", n)
 	}
