@@ -65,6 +65,7 @@ const (
 	errNodeDown reply.Error = "CLUSTERDOWN The node that has the key is down"
 	errNodeBusy reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
 	errOutcome  reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
+	errGivenUp  reply.Error = "ERR internal error: the outcome of the command is unknown"
 	errFenced   reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
 )
 
@@ -82,7 +83,7 @@ func saysNothingDone(text string) bool {
 	return isError(text, saga.ErrUndone, saga.ErrDown, errNodeDown, errNodeBusy, errFenced)
 }
 
-func saysUnknown(text string) bool { return isError(text, saga.ErrUnknown, errOutcome) }
+func saysUnknown(text string) bool { return isError(text, saga.ErrUnknown, errOutcome, errGivenUp) }
 
 // check looks at the run as a whole.
 func (w *World) check() {
