@@ -101,13 +101,14 @@ func (m *move) send(p *process) {
 		}
 	}
 	m.sent = true
-	p.w.net.once(p.number, m.to, func() {
+	arrived := func() {
 		s.to.run(func() {
 			if s.to.receive(m, chunks) {
 				s.to.gate(s.to.last(), func() { p.w.net.once(m.to, p.number, func() { p.run(func() { m.ask(p) }) }) })
 			}
 		})
-	})
+	}
+	p.gate(p.last(), func() { p.w.net.once(p.number, m.to, arrived) })
 }
 
 // receive takes the data at the target.
