@@ -64,6 +64,7 @@ func (a *arbiter) takeOver(m *directory.Member) {
 	a.w.Stats.Takeovers++
 	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.Process, m.Number)
 	seal(was)
+	was.forget(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.d.Assignments {
 		s := &a.d.Assignments[i]
 		if s.Owner == m.Number || s.To == m.Number {
