@@ -94,7 +94,7 @@ func (w *World) check() {
 	w.lookAtBriefs()
 	kept := w.history[:0]
 	for _, m := range w.history {
-		if o := m.op; o != nil && !m.sure && (!o.replied || o.unsure || o.undone) {
+		if o := m.op; o != nil && !m.sure && (!o.replied || o.unsure || o.undone || o.blocked) { // blocked: it begins anew
 			w.trace("was lost with its nodes: %v", o)
 			continue
 		}
