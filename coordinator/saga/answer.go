@@ -236,6 +236,8 @@ func (c *Coordinator) Fence() {
 func (c *Coordinator) Fail() {
 	c.posted = false
 	switch {
+	case c.phase == concluding && c.answered && !c.writes(): // some participants have been released
+		c.release()
 	case c.phase < committing:
 		c.failure, c.over = ErrUndone, true
 	case c.phase == committing:
