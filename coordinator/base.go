@@ -19,8 +19,8 @@ type Base interface {
 	// Do makes a shard of this node carry out a task. A busy shard gets a copy
 	// (engine.Task.Post).
 	Do(t *engine.Task)
-	// Prefetch prepares the lookups of the work that comes next, and returns for how many shards.
-	Prefetch(work []engine.Work) int
+	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
+	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// Run runs f on a shard of this node, soon and in order.
 	Run(shard int, f func(*engine.Engine))
 	// Spawn runs a saga that no event loop drives.
@@ -67,7 +67,7 @@ func (h host) Self() directory.Process { return cmp.Or(h.of, h.n.env.Process()) 
 func (h host) Do(t *engine.Task) { h.n.base.Do(t) }
 
 // Prefetch implements participant.Host.
-func (h host) Prefetch(work []engine.Work) int { return h.n.base.Prefetch(work) }
+func (h host) Prefetch(id engine.SagaID, work []engine.Work) int { return h.n.base.Prefetch(id, work) }
 
 // Tell implements participant.Host.
 func (h host) Tell(a *engine.Answer) { tell(h.n, a, h.Self()) }
@@ -139,7 +139,7 @@ func (a *actors) Do(t *engine.Task) {
 }
 
 // Prefetch implements Base.
-func (a *actors) Prefetch(work []engine.Work) int {
+func (a *actors) Prefetch(id engine.SagaID, work []engine.Work) int {
 	if !a.env.Cold.Load() {
 		return len(work)
 	}
@@ -148,7 +148,7 @@ func (a *actors) Prefetch(work []engine.Work) int {
 		f = &shard.Prefetcher{}
 	}
 	defer a.prefetchers.Put(f)
-	return f.FetchWork(a.env.Shards, work)
+	return f.FetchWork(a.env.Shards, id, work)
 }
 
 // Run implements Base.

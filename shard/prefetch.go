@@ -19,84 +19,103 @@ const ColdKeys = 16 << 10
 // Prefetcher is keyspace.Prefetcher for keys on several shards of this node, of which the
 // caller owns none. It is reused, and not safe for concurrent use.
 type Prefetcher struct {
-	list  [MaxPrefetch]lookup
-	n     int
-	owned []*Handle // by Fetch, until its end
+	list   []lookup
+	shards []*Handle     // of the keys, each once
+	saga   engine.SagaID // whose tasks come next at these, 0: commands do
 }
 
 type lookup struct {
-	h     *Handle
-	key   keyspace.Key
-	found bool // Fetch owns the shard, and the key may be there
+	h   *Handle
+	key keyspace.Key
 }
 
 // Add adds a key, without a copy of its name. With MaxPrefetch keys it does nothing.
 func (a *Prefetcher) Add(h *Handle, db int, in uint16, name []byte) {
-	if a.n < MaxPrefetch {
-		a.list[a.n] = lookup{h: h, key: keyspace.Key{Name: name, Slot: in, DB: uint8(db)}}
-		a.n++
+	if len(a.list) == MaxPrefetch {
+		return
+	}
+	a.list = append(a.list, lookup{h: h, key: keyspace.Key{Name: name, Slot: in, DB: uint8(db)}})
+	if !slices.Contains(a.shards, h) {
+		data.PrefetchLine(h)
+		a.shards = append(a.shards, h)
 	}
 }
 
 // Fetch begins to load what the lookups of the keys need, and forgets the keys. The
 // caller owns no shard. Fetch leaves out keys of shards that are busy.
 func (a *Prefetcher) Fetch() {
-	list := a.list[:a.n]
-	if len(list) > 1 {
-		for i := range list {
-			data.PrefetchLine(list[i].h.Mailbox)
-			engine.Prefetch(list[i].h.Engine)
-		}
-		for i := range list {
-			if c := &list[i]; a.own(c.h) {
-				ks := c.h.Engine.KS
-				ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
-				c.key.PrefetchTable(ks)
-				c.found = true
-			}
-		}
-		for i := range list {
-			if c := &list[i]; c.found {
-				c.found = c.h.Engine.KS.PrefetchGroup(&c.key)
-			}
-		}
-		for i := range list {
-			if c := &list[i]; c.found {
-				c.h.Engine.KS.PrefetchRecord(&c.key)
-			}
-		}
-		for _, h := range a.owned {
+	if len(a.list) > 1 || len(a.shards) > 1 {
+		a.acquire()
+		a.follow()
+		for _, h := range a.shards {
 			h.Mailbox.Release()
 		}
-		a.owned = a.owned[:0]
 	}
-	clear(list) // names are the caller's memory
-	a.n = 0
+	clear(a.list) // names are the caller's memory
+	a.list, a.shards, a.saga = a.list[:0], a.shards[:0], 0
 }
 
-// FetchWork is Add and Fetch for the first keys that steps of the work name. It returns for how many shards.
-func (a *Prefetcher) FetchWork(shards []*Handle, work []engine.Work) (n int) {
-	for n < len(work) && (n == 0 || a.n+len(work[n].Steps) <= MaxPrefetch) {
+// acquire takes the ownership of the shards, and forgets those that are busy.
+func (a *Prefetcher) acquire() {
+	for _, h := range a.shards {
+		data.PrefetchLine(h.Mailbox)
+		engine.Prefetch(h.Engine)
+	}
+	all := len(a.shards)
+	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.Mailbox.TryAcquire() }); len(a.shards) < all {
+		a.list = slices.DeleteFunc(a.list, func(c lookup) bool { return !slices.Contains(a.shards, c.h) })
+	}
+}
+
+// follow goes one pointer further at a time, for all keys and shards, so that the waits for memory overlap.
+func (a *Prefetcher) follow() {
+	for _, h := range a.shards {
+		keyspace.PrefetchFields(h.Engine.KS)
+	}
+	a.tasks(1)
+	for i := range a.list {
+		c := &a.list[i]
+		ks := c.h.Engine.KS
+		ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
+		c.key.PrefetchTable(ks)
+	}
+	a.tasks(2)
+	for i := range a.list {
+		a.list[i].h.Engine.KS.PrefetchGroup(&a.list[i].key)
+	}
+	a.tasks(3)
+	for i := range a.list {
+		a.list[i].key.PrefetchPage(a.list[i].h.Engine.KS)
+	}
+	for i := range a.list {
+		a.list[i].h.Engine.KS.PrefetchRecord(&a.list[i].key)
+	}
+}
+
+func (a *Prefetcher) tasks(depth int) {
+	if a.saga != 0 {
+		for _, h := range a.shards {
+			engine.PrefetchTask(h.Engine, a.saga, depth)
+		}
+	}
+}
+
+// FetchWork is Add and Fetch for the first tasks of a saga that have this work, and for their keys. Work without steps
+// ends the saga. It returns for how many tasks.
+func (a *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engine.Work) (n int) {
+	for n < min(len(work), MaxPrefetch) && (n == 0 || len(a.list)+len(work[n].Steps) <= MaxPrefetch) {
 		w := &work[n]
+		h := shards[w.Shard]
+		data.PrefetchLine(h)
+		a.shards = append(a.shards, h)
 		for i := range w.Steps {
 			if s := &w.Steps[i]; s.Key > 0 && s.Each == nil && len(w.Steps) <= engine.FewSteps {
-				a.Add(shards[w.Shard], s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
+				a.Add(h, s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
 			}
 		}
 		n++
 	}
+	a.saga = saga
 	a.Fetch()
 	return n
-}
-
-// own makes Fetch the owner of the shard until its end; false: the shard is busy.
-func (a *Prefetcher) own(h *Handle) bool {
-	if slices.Contains(a.owned, h) {
-		return true
-	}
-	if !h.Mailbox.TryAcquire() {
-		return false
-	}
-	a.owned = append(a.owned, h)
-	return true
 }

@@ -4,23 +4,11 @@ package directory
 const SlotCount = 16384
 
 // Slots maps slots to shards. It never changes.
-type Slots struct {
-	shards int
-	owner  [SlotCount]uint16
-}
+type Slots struct{ shards int }
 
 // Even returns the map that gives each of n shards a contiguous, equal range of
 // slots, 1 ≤ n ≤ SlotCount.
-func Even(n int) *Slots {
-	d := &Slots{shards: n}
-	for i := range n {
-		first, count := Range(i, n)
-		for s := first; s < first+count; s++ {
-			d.owner[s] = uint16(i)
-		}
-	}
-	return d
-}
+func Even(n int) *Slots { return &Slots{shards: n} }
 
 // Range returns the slots of shard i of n.
 func Range(i, n int) (first, count int) {
@@ -31,5 +19,7 @@ func Range(i, n int) (first, count int) {
 // Shards returns the number of shards.
 func (d *Slots) Shards() int { return d.shards }
 
-// Shard returns the shard that owns slot.
-func (d *Slots) Shard(slot uint16) int { return int(d.owner[slot&(SlotCount-1)]) }
+// Shard returns the shard that owns slot: the inverse of Range.
+func (d *Slots) Shard(slot uint16) int {
+	return max((int(slot&(SlotCount-1))+1)*d.shards-1, 0) / SlotCount
+}

@@ -44,7 +44,7 @@ func (b base) Run(shard int, f func(*engine.Engine)) {
 }
 
 // Spawn implements coordinator.Base.
-func (b base) Prefetch(work []engine.Work) int { return len(work) }
+func (b base) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (b base) Spawn(s coordinator.Saga) {
 	tell := func(message any) {

@@ -51,7 +51,7 @@ func newNet(t *testing.T) *net {
 func (n *node) Self() directory.Process { return n.self }
 
 // Do runs each task as if its steps had answered with the shard's number.
-func (n *node) Prefetch(work []engine.Work) int { return len(work) }
+func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (n *node) Do(t *engine.Task) {
 	name := map[engine.TaskKind]string{engine.TaskRun: "run", engine.TaskCommit: "commit", engine.TaskAbort: "abort", engine.TaskRetry: "retry", engine.TaskDoubt: "doubt"}[t.Kind]

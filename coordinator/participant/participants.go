@@ -17,8 +17,8 @@ type Host interface {
 	// Do has a shard of this node carry out a task, a copy of it (engine.Task.Post) if the
 	// shard is busy.
 	Do(t *engine.Task)
-	// Prefetch prepares the lookups of the work that comes next, and returns for how many shards.
-	Prefetch(work []engine.Work) int
+	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
+	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
 	Tell(a *engine.Answer)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
@@ -164,7 +164,7 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.Order, work 
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
-			prefetched += n.host.Prefetch(work[i:])
+			prefetched += n.host.Prefetch(o.Saga, work[i:])
 		}
 		w, t := &work[i], &p.task
 		*t = engine.Task{
@@ -308,8 +308,11 @@ func (n *Participants) abort(s *stripe, o *engine.Order) *engine.Answer {
 // end ends the branches of a participant.
 func (n *Participants) end(p *participant, how engine.TaskKind, now int64) {
 	n.conclude(p, how == engine.TaskCommit)
-	t := &p.task
+	t, prefetched := &p.task, 0
 	for i := range p.branches {
+		if i == prefetched {
+			prefetched += n.host.Prefetch(p.saga, p.branches[i:])
+		}
 		*t = engine.Task{Kind: how, Saga: p.saga, Attempt: p.attempt, Now: now, Work: p.branches[i]}
 		n.host.Do(t)
 	}

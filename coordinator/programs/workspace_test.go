@@ -50,7 +50,7 @@ func (d *courier) Self() directory.Process { return 1 }
 func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.Do(t) }
 
 // Prefetch implements participant.Host.
-func (d *courier) Prefetch(work []engine.Work) int { return len(work) }
+func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // Tell implements participant.Host.
 func (d *courier) Tell(a *engine.Answer) { d.Answer(a) }

@@ -77,14 +77,17 @@ func (l *Log) Safe() uint64 { return l.safe.Load() }
 
 // append appends a record of changes and returns its position. It numbers the parts, and then clears them.
 func (l *Log) append(parts []Part) uint64 {
-	at := l.write(Changes, nil, parts)
+	at := l.write(Changes, parts)
 	clear(parts) // whose operations may be large
 	return at
 }
 
-// write appends any kind of record. head is what is between the kind and the parts.
-func (l *Log) write(kind Kind, head []byte, parts []Part) uint64 {
-	size := headBytes + len(head)
+// write appends any kind of record. heads are what is between the kind and the parts.
+func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
+	size := headBytes
+	for _, head := range heads {
+		size += len(head)
+	}
 	for i := range parts {
 		size += maxPartHead + len(parts[i].Operations)
 	}
@@ -101,7 +104,10 @@ func (l *Log) write(kind Kind, head []byte, parts []Part) uint64 {
 		l.chunk, l.given = make([]byte, 0, max(size, chunkBytes)), 0
 	}
 	from := len(l.chunk)
-	b := append(append(l.chunk, 0, 0, 0, 0, byte(kind)), head...)
+	b := append(l.chunk, 0, 0, 0, 0, byte(kind))
+	for _, head := range heads {
+		b = append(b, head...)
+	}
 	for i := range parts {
 		if kind == Changes || kind&^ofOther == Committed {
 			l.number(&parts[i])

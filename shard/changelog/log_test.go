@@ -118,19 +118,20 @@ func TestChunks(t *testing.T) {
 func TestSagas(t *testing.T) {
 	l := New()
 	k := keep(t, l)
+	b := newBranches(l)
 	one, two := Saga{ID: 1, Attempt: 1}, Saga{ID: 1, Attempt: 2}
-	l.add(one, Part{Shard: 1, Operations: []byte("undone")}, true)
-	l.add(one, Part{Shard: 2, Operations: []byte("too")}, true)
-	l.end(one, 1, false)
-	l.add(two, Part{Shard: 1, Operations: []byte("a")}, true)
-	l.add(two, Part{Shard: 2, Operations: []byte("b")}, true)
-	l.add(two, Part{Shard: 1, Operations: []byte("c")}, false)
-	at := l.end(two, 2, true)
+	b.add(one, Part{Shard: 1, Operations: []byte("undone")})
+	b.add(one, Part{Shard: 2, Operations: []byte("too")})
+	b.end(one, 1, false)
+	b.add(two, Part{Shard: 1, Operations: []byte("a")})
+	b.add(two, Part{Shard: 2, Operations: []byte("b")})
+	b.add(two, Part{Shard: 1, Operations: []byte("c")})
+	at := b.end(two, 2, true)
 	l.text("later")
-	if again := l.end(two, 1, true); at == 0 || again != at {
+	if again := b.end(two, 1, true); at == 0 || again != at {
 		t.Errorf("the record is at %d and at %d", at, again)
 	}
-	l.end(one, 2, false)
+	b.end(one, 2, false)
 	if l.Pass(); string(k.text) != "abclater" || len(l.sagas.live) > 0 {
 		t.Errorf("%q, and %d sagas are left", k.text, len(l.sagas.live))
 	}
@@ -153,10 +154,11 @@ func TestPreparedSagas(t *testing.T) {
 		})
 		r.Safe(end)
 	})
+	b := newBranches(l)
 	yes, no, reader := Saga{ID: 1, Attempt: 1}, Saga{ID: 2, Attempt: 1}, Saga{ID: 3, Attempt: 1}
-	l.add(yes, Part{Shard: 1, Operations: []byte("a")}, true)
-	l.add(yes, Part{Shard: 2, Operations: []byte("b")}, true)
-	l.add(no, Part{Shard: 1, Operations: []byte("c")}, true)
+	b.add(yes, Part{Shard: 1, Operations: []byte("a")})
+	b.add(yes, Part{Shard: 2, Operations: []byte("b")})
+	b.add(no, Part{Shard: 1, Operations: []byte("c")})
 	l.Prepare(yes, []byte("x"))
 	from := l.Undecided()
 	l.Prepare(no, nil)
@@ -166,11 +168,11 @@ func TestPreparedSagas(t *testing.T) {
 	}
 	l.Conclude(yes, true)
 	at := l.Last()
-	if l.end(yes, 2, true) != at || l.end(yes, 1, true) != at {
+	if b.end(yes, 2, true) != at || b.end(yes, 1, true) != at {
 		t.Error("the shards have another position than the outcome")
 	}
 	l.Conclude(no, false)
-	l.end(no, 1, false)
+	b.end(no, 1, false)
 	l.Conclude(reader, true)
 	l.Pass()
 	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
@@ -203,4 +205,29 @@ func TestHeld(t *testing.T) {
 	if got := h.Take(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !h.Empty() {
 		t.Errorf("%d bytes may leave", len(got))
 	}
+}
+
+// branches has the branches of sagas as engines would.
+type branches struct {
+	log *Log
+	all map[branchAt]*Branch
+}
+
+type branchAt struct {
+	id    Saga
+	shard int
+}
+
+func newBranches(l *Log) branches { return branches{l, map[branchAt]*Branch{}} }
+
+func (b branches) add(id Saga, p Part) {
+	at := branchAt{id, p.Shard}
+	if b.all[at] == nil {
+		b.all[at] = &Branch{}
+	}
+	b.log.add(b.all[at], id, p)
+}
+
+func (b branches) end(id Saga, shard int, commit bool) uint64 {
+	return b.log.end(b.all[branchAt{id, shard}].of, shard, commit)
 }

@@ -154,19 +154,30 @@ func (r *Record) Parts(f func(p *Part) error) error {
 	return nil
 }
 
-// OwnParts returns the record's parts in memory of their own.
-func (r *Record) OwnParts() ([]Part, error) {
-	var few [32]Part
-	parts := few[:0]
-	for rest := slices.Clone(r.parts); len(rest) > 0; {
+// Copy is what the record of a prepared saga has, in memory of its own.
+type Copy struct {
+	About  []byte // see Log.Prepare
+	Parts  []Part
+	memory []byte
+}
+
+// Size returns how many bytes of memory the copy has, besides its list of parts.
+func (c *Copy) Size() int { return cap(c.memory) }
+
+// Set makes c a copy of the record. It uses c's memory again.
+func (c *Copy) Set(r *Record) error {
+	n := len(r.About)
+	c.memory = append(append(slices.Grow(c.memory[:0], n+len(r.parts)), r.About...), r.parts...)
+	c.About, c.Parts = c.memory[:n:n], c.Parts[:0]
+	for rest := c.memory[n:]; len(rest) > 0; {
 		var p Part
 		var ok bool
 		if rest, ok = p.parse(rest); !ok {
-			return nil, errRecord
+			return errRecord
 		}
-		parts = append(parts, p)
+		c.Parts = append(c.Parts, p)
 	}
-	return append([]Part(nil), parts...), nil
+	return nil
 }
 
 func (p *Part) parse(b []byte) (rest []byte, ok bool) {

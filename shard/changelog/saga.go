@@ -35,6 +35,7 @@ const (
 
 // changed has the changes of a saga.
 type changed struct {
+	id       Saga
 	parts    []Part // in the order of the changes
 	ops      []byte // memory for their operations
 	at       uint64 // position of the record by which they count, 0: there is none yet
@@ -50,7 +51,7 @@ func (s *sagas) of(id Saga) *changed {
 			s.live = map[Saga]*changed{}
 		}
 		c = reuse(&s.spare)
-		s.live[id] = c
+		c.id, s.live[id] = id, c
 	}
 	return c
 }
@@ -77,53 +78,53 @@ func (c *changed) keep(ops []byte) []byte {
 }
 
 // drop forgets a saga if it has ended everywhere.
-func (s *sagas) drop(id Saga, c *changed) {
+func (s *sagas) drop(c *changed) {
 	if c.open > 0 || c.prepared != 0 {
 		return
 	}
-	if delete(s.live, id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= keptBytes {
+	if delete(s.live, c.id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= keptBytes {
 		clear(c.parts[:cap(c.parts)])
 		*c = changed{parts: c.parts[:0], ops: c.ops[:0]}
 		s.spare = append(s.spare, c)
 	}
 }
 
-// add adds changes of a saga on a shard. first tells that it has none there yet.
-func (l *Log) add(id Saga, p Part, first bool) {
+// add adds changes of a saga on a shard to its branch there.
+func (l *Log) add(b *Branch, id Saga, p Part) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	c := l.sagas.of(id)
-	if first {
-		c.open++
+	if b.of == nil {
+		b.of = l.sagas.of(id)
+		b.of.open++
 	}
+	c := b.of
 	p.Operations = c.keep(p.Operations)
 	c.parts = append(c.parts, p)
 }
 
 // end ends a saga on one of its shards. With commit, the first call appends one record of its changes on all
 // shards, and all calls return the position of that.
-func (l *Log) end(id Saga, shard int, commit bool) (at uint64) {
+func (l *Log) end(c *changed, shard int, commit bool) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	c := l.sagas.live[id]
 	switch {
 	case commit && len(c.parts) > 0:
-		l.count(id, c)
+		l.count(c)
 	case !commit:
 		c.parts = slices.DeleteFunc(c.parts, func(p Part) bool { return p.Shard == shard })
 	}
 	c.open--
 	at = c.at
-	l.sagas.drop(id, c)
+	l.sagas.drop(c)
 	return at
 }
 
 // count appends the record by which a saga's changes count.
-func (l *Log) count(id Saga, c *changed) {
+func (l *Log) count(c *changed) {
 	if c.prepared == 0 {
 		c.at = l.append(c.parts)
 	} else {
-		c.at = l.writeSaga(Committed, id, nil, c.parts)
+		c.at = l.writeSaga(Committed, c.id, nil, c.parts)
 	}
 	c.parts = c.parts[:0]
 }
@@ -152,13 +153,13 @@ func (l *Log) Conclude(id Saga, commit bool) {
 		return
 	}
 	if commit {
-		l.count(id, c)
+		l.count(c)
 	} else {
 		l.writeSaga(Aborted, id, nil, nil)
 		c.parts = c.parts[:0]
 	}
 	c.prepared = 0
-	l.sagas.drop(id, c)
+	l.sagas.drop(c)
 }
 
 // Remind records again that a saga has committed, as the record of that may be removed.
@@ -191,14 +192,15 @@ func (l *Log) Undecided() uint64 {
 
 // writeSaga appends a record of a prepared saga.
 func (l *Log) writeSaga(kind Kind, id Saga, about []byte, parts []Part) uint64 {
-	kind, head := sagaHead(kind, id, about)
-	return l.write(kind, head, parts)
+	var room [maxSagaHead]byte
+	kind, head := sagaHead(room[:0], kind, id, about)
+	return l.write(kind, parts, head, about)
 }
 
 // AppendSaga appends a record of a prepared saga to records that are in no log.
 func AppendSaga(records []byte, kind Kind, id Saga, about []byte, parts []Part) []byte {
-	kind, head := sagaHead(kind, id, about)
-	b := append(append(records, 0, 0, 0, 0, byte(kind)), head...)
+	kind, head := sagaHead(nil, kind, id, about)
+	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), about...)
 	for i := range parts {
 		b = parts[i].append(b)
 	}
@@ -206,61 +208,13 @@ func AppendSaga(records []byte, kind Kind, id Saga, about []byte, parts []Part) 
 	return b
 }
 
-// sagaHead returns the kind of a saga's record, and what that has before its parts.
-func sagaHead(kind Kind, id Saga, about []byte) (Kind, []byte) {
-	head := make([]byte, 0, maxSagaHead+len(about))
+// sagaHead returns the kind of a saga's record, and appends to head what that has before about.
+func sagaHead(head []byte, kind Kind, id Saga, about []byte) (Kind, []byte) {
 	if id.Of != 0 {
 		kind |= ofOther
 		head = binary.AppendUvarint(head, id.Of)
 	}
 	head = binary.AppendUvarint(head, id.ID)
 	head = binary.AppendUvarint(head, id.Attempt)
-	head = binary.AppendUvarint(head, uint64(len(about)))
-	return kind, append(head, about...)
-}
-
-// Begin attributes the changes from now on to the saga that End names.
-func (s *Shard) Begin() {
-	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
-}
-
-// End gives a saga the changes since Begin.
-func (s *Shard) End(id Saga) {
-	k := s.sagas[id]
-	first := k == nil
-	if first {
-		k = reuse(&s.spare)
-	}
-	k.locate(s.theirs)
-	k.whole = k.whole || s.touched.whole
-	s.Observer, s.touched.whole = s.own, s.ownWhole
-	if ops := s.theirs.Cut(); len(ops) > 0 {
-		s.sagas[id] = k
-		s.log.add(id, s.part(ops), first)
-	} else if first {
-		s.retire(k)
-	}
-}
-
-func (s *Shard) retire(k *touched) {
-	if k.clear(); len(s.spare) < maxSpare {
-		s.spare = append(s.spare, k)
-	}
-}
-
-// Commit appends the saga's changes to the log, if another shard has not done so.
-func (s *Shard) Commit(id Saga) {
-	if k := s.sagas[id]; k != nil {
-		delete(s.sagas, id)
-		s.changed(k, s.log.end(id, s.number, true))
-		s.retire(k)
-	}
-}
-
-// Abort drops the saga's changes on this shard, which were undone.
-func (s *Shard) Abort(id Saga) {
-	if s.sagas[id] != nil {
-		delete(s.sagas, id)
-		s.log.end(id, s.number, false)
-	}
+	return kind, binary.AppendUvarint(head, uint64(len(about)))
 }

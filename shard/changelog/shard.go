@@ -19,9 +19,8 @@ type Shard struct {
 	ks                *keyspace.Keyspace
 	end               func()             // ends the observation of ks
 	own               *keyspace.Recorder // changes of commands and inline transactions
-	theirs            *keyspace.Recorder // changes of the saga by messages that runs
-	sagas             map[Saga]*touched  // sagas by messages that have changed something here
-	spare             []*touched         // for sagas
+	theirs            *keyspace.Recorder // changes of the saga by messages that runs, nil: none does
+	branches          *Branch            // a list of the sagas by messages that have changed something here
 	ownWhole          bool               // touched.whole as of Begin
 	touched           touched            // scratch
 	parts             []Part             // scratch
@@ -46,7 +45,7 @@ func (l *Log) Shard(number int) *Shard {
 	if l == nil {
 		return nil
 	}
-	return &Shard{log: l, number: number, epoch: 1, sagas: map[Saga]*touched{}}
+	return &Shard{log: l, number: number, epoch: 1}
 }
 
 // Log returns the log that the shard's records go to.
@@ -57,10 +56,10 @@ func (s *Shard) Follow(ks *keyspace.Keyspace) {
 	if s.end != nil {
 		s.end()
 	}
-	for id := range s.sagas {
-		s.Abort(id)
+	for s.branches != nil {
+		s.Abort(s.branches)
 	}
-	s.ks, s.own, s.theirs = ks, keyspace.NewNotes(ks), keyspace.NewNotes(ks)
+	s.ks, s.own = ks, keyspace.NewNotes(ks)
 	s.Observer, s.end = s.own, ks.Observe(s)
 }
 
@@ -70,7 +69,7 @@ func (s *Shard) Open(epoch uint64, from Origin, move uint64) {
 	first, slots, seed := s.ks.Origin()
 	o := Opening{First: first, Slots: slots, Seed: seed, From: from, Move: move}
 	p := s.part(o.Encode())
-	s.last = s.log.write(Opened, nil, []Part{p})
+	s.last = s.log.write(Opened, []Part{p})
 	s.all = s.last
 }
 
@@ -81,13 +80,13 @@ func (s *Shard) Join(ks *keyspace.Keyspace, epoch uint64) {
 }
 
 // Close records that another node has the shard.
-func (s *Shard) Close() { s.log.write(Closed, nil, []Part{s.part(nil)}) }
+func (s *Shard) Close() { s.log.write(Closed, []Part{s.part(nil)}) }
 
 // Arriving records that a move begins to bring the shard to this node. What it brings will be in ks.
 func (s *Shard) Arriving(move uint64, ks *keyspace.Keyspace) {
 	first, slots, seed := ks.Origin()
 	o := Opening{First: first, Slots: slots, Seed: seed, From: Moved, Move: move}
-	s.log.write(Arriving, nil, []Part{{Shard: s.number, Epoch: move, Operations: o.Encode()}})
+	s.log.write(Arriving, []Part{{Shard: s.number, Epoch: move, Operations: o.Encode()}})
 }
 
 // Bring records that the node has a shard from now on, under this epoch, with the data in ks.
@@ -111,12 +110,12 @@ func (l *Log) Bring(shard int, epoch uint64, ks *keyspace.Keyspace) {
 
 // Incoming records data of the move. now is the shard's time.
 func (s *Shard) Incoming(move uint64, now int64, ops []byte) {
-	s.log.write(Incoming, nil, []Part{{Shard: s.number, Epoch: move, Time: now, Operations: ops}})
+	s.log.write(Incoming, []Part{{Shard: s.number, Epoch: move, Time: now, Operations: ops}})
 }
 
 // Arrived records that all data of the move is here.
 func (s *Shard) Arrived(move uint64) {
-	s.log.write(Arrived, nil, []Part{{Shard: s.number, Epoch: move}})
+	s.log.write(Arrived, []Part{{Shard: s.number, Epoch: move}})
 }
 
 // Settled tells whether all changes of the log's records have been made final on the shard: those of a saga have
@@ -126,8 +125,8 @@ func (s *Shard) Settled() bool {
 	l := s.log
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	for id := range s.sagas {
-		if l.sagas.live[id].at != 0 {
+	for b := s.branches; b != nil; b = b.next {
+		if b.of.at != 0 {
 			return false
 		}
 	}

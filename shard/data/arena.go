@@ -52,6 +52,7 @@ type Arena struct {
 	// emptied again and again: a page may cost a page fault, and the other way another.
 	Keeps bool
 
+	sums                     // first, with the other fields that PrefetchArena fetches
 	base    []unsafe.Pointer // of each page; nil: not held
 	pages   []page
 	partial [numClasses]int32
@@ -65,8 +66,6 @@ type Arena struct {
 
 	large     []largeRecord
 	largeFree []uint32
-
-	sums
 }
 
 // sums are what an arena holds.
@@ -74,6 +73,7 @@ type sums struct {
 	used      int64 // bytes in live blocks, and in large records
 	resident  int64 // bytes in pages
 	largeUsed int64
+	next      Ref // the block behind the newest one, where the next may come: a hint for prefetching
 	// Records is how many records are live, and OnHeap how many bytes of Used are in Go's heap. Only the arena
 	// changes them.
 	Records, OnHeap int64
@@ -134,6 +134,7 @@ func (a *Arena) alloc(n int) Ref {
 		a.unlink(i, class)
 	}
 	a.used += int64(units) * unit
+	a.next = Ref(i)<<pageShift | Ref(min(at+units, pageUnits-1))
 	return Ref(i)<<pageShift | Ref(at)
 }
 

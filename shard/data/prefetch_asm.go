@@ -9,3 +9,8 @@ import "unsafe"
 //
 //go:noescape
 func prefetch(p unsafe.Pointer)
+
+// prefetchLines is prefetch for all lines from that of first to that of last.
+//
+//go:noescape
+func prefetchLines(first, last unsafe.Pointer)

@@ -6,3 +6,5 @@ import "unsafe"
 
 // prefetch does nothing here: lookups wait for memory one after the other.
 func prefetch(unsafe.Pointer) {}
+
+func prefetchLines(_, _ unsafe.Pointer) {}

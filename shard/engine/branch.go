@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
@@ -17,16 +18,22 @@ type branches struct {
 	live         locks.BySaga[SagaID, branch]
 	writers      int          // of them, those that do not only read
 	running      *branch      // whose steps run just now
-	each         [][]byte     // scratch, for StepEach
-	holders      []uint64     // scratch
-	request      Request      // scratch, as are
-	writer       reply.Writer // these
-	prefetcher   keyspace.Prefetcher
-	slots        [keyspace.MaxPrefetch]uint16 // of the names of a StepEach that come next
-	waste        []byte                       // replies that nobody wants
-	spare        []*branch
+	request      Request      // scratch, as is
+	writer       reply.Writer // this
+	waste        []byte       // replies that nobody wants
+	spare        *branch      // a chain
+	spares       int
 	doubts       int   // branches in doubt
 	ticked       int64 // when Tick was called last, by this node's clock
+	*scratch
+}
+
+// scratch is memory that few tasks need.
+type scratch struct {
+	each       [][]byte                     // for StepEach
+	slots      [keyspace.MaxPrefetch]uint16 // of the names of a StepEach that come next
+	holders    []uint64
+	prefetcher keyspace.Prefetcher
 }
 
 // branch is what a saga has on this shard: the keys that it has locked here and what it has
@@ -36,17 +43,24 @@ type branch struct {
 	attempt uint64            // 0: it was made by a lock handed over, and has no task yet
 	of      directory.Process // see changelog.Saga
 	waits   *Task             // that waits for locks, nil: none does
+	since   int64             // when its first task ran: no key ends for it later
+	offer   *Answer           // of a lock handed to a waiter of another node, until it has a task
+	doubt   bool              // see beginDoubt
+	reads   bool              // all of its tasks only read
+	told    int64             // when the coordinator was last told that it waits, or of the offer
+	next    *branch           // among the spare ones
+	logged  changelog.Branch
 	journal keyspace.Journal
+	sequel
+}
+
+// sequel is what is to be done when a branch ends.
+type sequel struct {
 	ready   []keyspace.Key // keys its steps made ready
 	serve   []keyspace.Key // keys that are to be looked at however it ends
 	behind  []keyspace.Key // ready keys whose waiters wait until it ends, see ahead
 	notes   []note
 	expired []keyspace.Key // keys whose time had come
-	since   int64          // when its first task ran: no key ends for it later
-	offer   *Answer        // of a lock handed to a waiter of another node, until it has a task
-	doubt   bool           // see beginDoubt
-	reads   bool           // all of its tasks only read
-	told    int64          // when the coordinator was last told that it waits, or of the offer
 }
 
 // note is a keyspace event that is held back until the saga commits.
@@ -113,9 +127,10 @@ func (e *Engine) begin(b *branch, t *Task) {
 
 // enter makes a branch.
 func (e *Engine) enter(saga SagaID, attempt uint64, reads bool) *branch {
-	var b *branch
-	if n := len(e.branches.spare); n > 0 {
-		b, e.branches.spare = e.branches.spare[n-1], e.branches.spare[:n-1]
+	b := e.branches.spare
+	if b != nil {
+		e.branches.spare, b.next = b.next, nil
+		e.branches.spares--
 	} else {
 		b = &branch{}
 	}
@@ -356,9 +371,10 @@ func (e *Engine) end(b *branch, how TaskKind) {
 		e.ready = append(e.ready, b.serve...)
 	}
 	e.ready = append(e.ready, b.behind...)
-	if len(e.branches.spare) < maxSpare {
-		*b = branch{journal: b.journal}
-		e.branches.spare = append(e.branches.spare, b)
+	if e.branches.spares < maxSpare {
+		*b = branch{journal: b.journal, logged: b.logged, next: e.branches.spare}
+		e.branches.spare = b
+		e.branches.spares++
 	}
 	if len(e.ready) > 0 {
 		e.ServeReady()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
@@ -88,6 +87,7 @@ func New(o Options) *Engine {
 		cfg:        o.Config,
 		rand:       rng.New(o.Seed),
 		locks:      locks.Table{Seed: o.Seed},
+		branches:   branches{scratch: &scratch{}},
 		watches:    watches{watched: map[watchKey]*watchEntry{}, copies: copies{node: o.Tracking}},
 		waits:      waits{waiting: map[watchKey]*waitQueue{}},
 		assignment: assignment{epoch: 1, closed: o.Closed},
@@ -100,16 +100,6 @@ func New(o Options) *Engine {
 		e.SetConfig(o.Config)
 	}
 	return e
-}
-
-// Prefetch lets the processor fetch what every task of a saga needs of the shard. The caller need not own it.
-func Prefetch(e *Engine) {
-	data.PrefetchLine(&e.KS)
-	data.PrefetchLine(&e.ctx)
-	data.PrefetchLine(&e.locks)
-	data.PrefetchLine(&e.branches)
-	data.PrefetchLine(&e.assignment)
-	data.PrefetchLine(&e.tallied)
 }
 
 // SetConfig replaces the configuration from the next command on.

@@ -114,14 +114,14 @@ func (r *recording) beginSaga() {
 
 func (r *recording) endSaga(b *branch) {
 	if r.changes != nil {
-		r.changes.End(b.id())
+		r.changes.End(&b.logged, b.id())
 	}
 }
 
 // committed is called when a saga has committed.
 func (r *recording) committed(b *branch) {
 	if r.changes != nil {
-		r.changes.Commit(b.id())
+		r.changes.Commit(&b.logged)
 	}
 	if r.feed != nil {
 		r.feed.End(b.inFeed(), true)
@@ -134,7 +134,7 @@ func (r *recording) undo(ks *keyspace.Keyspace, b *branch) {
 	r.beginSaga()
 	ks.Rollback(&b.journal)
 	if r.endSaga(b); r.changes != nil {
-		r.changes.Abort(b.id())
+		r.changes.Abort(&b.logged)
 	}
 	if r.feed != nil {
 		r.feed.End(b.inFeed(), false)

@@ -94,9 +94,6 @@ type Keyspace struct {
 	access
 
 	first, count int
-	dbs          [Databases]db
-	objects      []Object
-	objectFree   []uint32
 	garbage      []garbage
 	hash         data.Hasher
 	seed         uint64
@@ -106,8 +103,11 @@ type Keyspace struct {
 	observers    []Observer
 	reported     bool // there is a journal or an observer
 	telling
-	due   []data.Ref // scratch of ExpireSome
-	spare []byte     // scratch of Spacious
+	dbs        [Databases]db // PrefetchFields fetches all before, and the first
+	objects    []Object
+	objectFree []uint32
+	due        []data.Ref // scratch of ExpireSome
+	spare      []byte     // scratch of Spacious
 }
 
 type db struct {

@@ -41,9 +41,11 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 	a.n++
 }
 
-// Prefetch adds the key of the first of these operations, which are for an Import.
-func Prefetch(a *Prefetcher, ks *Keyspace, ops []byte) {
-	in := cutter{rest: ops}
+// Prefetch adds the key of the first of these operations, which are for m.
+func Prefetch(a *Prefetcher, m *Import, ops []byte) {
+	data.PrefetchSlice(m.run)
+	data.PrefetchSlice(m.ks.dbs[0].occupied)
+	in, ks := cutter{rest: ops}, m.ks
 	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire {
 		return
 	}
@@ -61,6 +63,9 @@ func (a *Prefetcher) Fetch() {
 			list[i].ks.PrefetchGroup(&list[i].key)
 		}
 		for i := range list {
+			list[i].key.PrefetchPage(list[i].ks)
+		}
+		for i := range list {
 			list[i].ks.PrefetchRecord(&list[i].key)
 		}
 	}
@@ -68,10 +73,38 @@ func (a *Prefetcher) Fetch() {
 	a.n = 0
 }
 
+// PrefetchFields begins to load what every command reads of the keyspace itself, which PrefetchTable reads too.
+func PrefetchFields(ks *Keyspace) { data.PrefetchFields(ks, &ks.dbs[0].sweep) }
+
+// PrefetchWrite begins to load what a change needs besides its key's record. Call it some time after PrefetchFields.
+func PrefetchWrite(ks *Keyspace) {
+	data.PrefetchSlice(ks.observers)
+	data.PrefetchSlice(ks.key.Name)
+	data.PrefetchSlice(ks.dbs[0].occupied)
+}
+
+// Prefetch begins to load the memory for the journal's first entry.
+func (j *Journal) Prefetch() {
+	data.PrefetchSlice(j.undo)
+	if data.PrefetchSlice(j.bytes); cap(j.bytes) > lineBytes {
+		data.PrefetchSlice(j.bytes[lineBytes:lineBytes])
+	}
+}
+
+const lineBytes = 64
+
 // PrefetchTable begins to load the table of the key's slot, which PrefetchGroup reads.
 func (k *Key) PrefetchTable(ks *Keyspace) {
 	if d := &ks.dbs[k.DB]; d.keys > 0 {
-		data.PrefetchLine(d.table(ks, k))
+		data.PrefetchAll(d.table(ks, k))
+		data.PrefetchArena(ks.Arena)
+	}
+}
+
+// PrefetchPage begins to load what PrefetchRecord reads besides the group. Call it some time after PrefetchGroup.
+func (k *Key) PrefetchPage(ks *Keyspace) {
+	if d := &ks.dbs[k.DB]; d.keys > 0 {
+		d.table(ks, k).PrefetchPage(ks.Arena, k.Hash)
 	}
 }
 

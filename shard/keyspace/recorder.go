@@ -61,6 +61,9 @@ func NewNotes(ks *Keyspace) *Recorder {
 	return &Recorder{writer: writer{ks: ks}, keys: map[touchedKey]int{}}
 }
 
+// Reuse makes a Recorder of NewNotes, all of whose changes were cut, one for another keyspace.
+func Reuse(r *Recorder, ks *Keyspace) { r.ks = ks }
+
 // Close ends the recording.
 func (r *Recorder) Close() { r.end() }
 

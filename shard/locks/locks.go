@@ -38,7 +38,12 @@ type Table struct {
 	allDirty bool
 
 	// Memory for new claims, so that a saga without contention allocates nothing.
-	spareClaims []*claims
+	spareClaims
+}
+
+type spareClaims struct {
+	spare  *claims // a chain
+	spares int
 }
 
 // maxSpare bounds the number of spare entries, and of spare claims.
@@ -65,6 +70,7 @@ func (e *entry) heldBy(owner uint64) bool {
 type claims struct {
 	keys  []*entry
 	waits []Key
+	next  *claims // among the spare ones
 }
 
 // Waiter is a saga or a command in a queue.
@@ -228,10 +234,11 @@ func (t *Table) Release(owner uint64) {
 		t.leave(e, owner)
 		t.markDirty(e)
 	}
-	if len(t.spareClaims) < maxSpare {
+	if t.spares < maxSpare {
 		clear(c.keys)
-		c.keys, c.waits = c.keys[:0], nil
-		t.spareClaims = append(t.spareClaims, c)
+		*c = claims{keys: c.keys[:0], next: t.spare}
+		t.spare = c
+		t.spares++
 	}
 }
 

@@ -32,8 +32,9 @@ func (t *Table) wholeFree(owner uint64) bool {
 func (t *Table) claims(owner uint64) *claims {
 	c := t.owners.Get(owner)
 	if c == nil {
-		if n := len(t.spareClaims); n > 0 {
-			c, t.spareClaims = t.spareClaims[n-1], t.spareClaims[:n-1]
+		if c = t.spare; c != nil {
+			t.spare, c.next = c.next, nil
+			t.spares--
 		} else {
 			c = &claims{}
 		}

@@ -24,6 +24,7 @@ type Replay struct {
 	sagas    map[changelog.Saga]int // index in prepared
 	outcomes []Outcome
 	gone     int // zero values in prepared
+	spares   spares
 }
 
 // shard is the copy of a shard.
@@ -213,7 +214,7 @@ func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
 	r.workers.now = true
 	err = r.Records(records, end)
 	r.workers.carryOut()
-	r.workers.now = false
+	r.workers.now, r.spares.free = false, len(r.spares.list)
 	if err == nil {
 		err = r.workers.err()
 	}

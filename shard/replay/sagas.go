@@ -9,9 +9,39 @@ import (
 
 // prepare keeps a saga's changes until its outcome is known.
 func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
-	parts, err := rec.OwnParts()
-	promise(r, Prepared{Saga: rec.Saga, About: slices.Clone(rec.About), Position: at, Parts: parts})
-	return err
+	p := Prepared{Saga: rec.Saga, Copy: r.spares.take(), Position: at}
+	if err := p.Set(rec); err != nil {
+		return err
+	}
+	promise(r, p)
+	return nil
+}
+
+// spares are the memory of concluded sagas, for those that are prepared next.
+type spares struct {
+	list []changelog.Copy
+	free int // how many of the first ones are not needed any more; the operations of the others are still to be carried out
+}
+
+// Up to maxSpares are kept, of up to spareBytes each: those of some groups of calls.
+const (
+	maxSpares  = 8
+	spareBytes = 128 << 10
+)
+
+func (s *spares) take() (c changelog.Copy) {
+	if s.free > 0 {
+		s.free--
+		c = s.list[s.free]
+		s.list = slices.Delete(s.list, s.free, s.free+1)
+	}
+	return c
+}
+
+func (s *spares) give(c changelog.Copy) {
+	if len(s.list) < maxSpares && c.Size() <= spareBytes {
+		s.list = append(s.list, c)
+	}
 }
 
 // promise adds a prepared saga.
@@ -36,6 +66,9 @@ func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 	delete(r.sagas, rec.Saga)
 	if r.gone++; r.gone > len(r.prepared)/2 && r.gone >= keptGone {
 		r.tidy()
+	}
+	if r.workers.now {
+		r.spares.give(p.Copy)
 	}
 	if rec.Kind == changelog.Aborted {
 		return nil

@@ -17,9 +17,8 @@ type Shard struct {
 // Prepared is a saga that was prepared, and whose outcome the log does not have. Its changes are not in the shards.
 type Prepared struct {
 	changelog.Saga
-	About    []byte // see changelog.Log.Prepare
+	changelog.Copy
 	Position uint64
-	Parts    []changelog.Part
 }
 
 // Outcome is that of a saga which was prepared.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -66,16 +67,29 @@ func (w *worker) run() {
 // all carries out at most keyspace.MaxPrefetch changes. The memory for their lookups is prefetched together.
 func (w *worker) all(changes []change) {
 	if len(changes) > 1 {
-		for i := range changes {
-			if c := &changes[i]; c.do == nil {
-				keyspace.Prefetch(&w.ahead, c.to.KS, c.ops)
-			}
-		}
-		w.ahead.Fetch()
+		w.prefetch(changes)
 	}
 	for i := range changes {
 		w.do(&changes[i])
 	}
+}
+
+func (w *worker) prefetch(changes []change) {
+	for i := range changes {
+		data.PrefetchAll(changes[i].to)
+	}
+	for i := range changes {
+		if c := &changes[i]; c.do == nil {
+			keyspace.PrefetchFields(c.to.KS)
+			data.PrefetchAll(c.to.in)
+		}
+	}
+	for i := range changes {
+		if c := &changes[i]; c.do == nil {
+			keyspace.Prefetch(&w.ahead, c.to.in, c.ops)
+		}
+	}
+	w.ahead.Fetch()
 }
 
 func (w *worker) do(c *change) {

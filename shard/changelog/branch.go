@@ -1,0 +1,98 @@
+package changelog
+
+import (
+	"sync"
+
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Branch is what a saga by messages has changed on one shard. The shard's engine has one for each saga, and must not
+// move it between End and Commit or Abort. The zero value has no changes; so has one that was committed or aborted.
+type Branch struct {
+	of         *changed // the saga's changes on all shards of the node, nil: it has none on this one
+	keys       touched
+	prev, next *Branch // in Shard.branches
+}
+
+// recorders are shared by all shards, so that a saga which visits many finds this memory in the processor's cache.
+var recorders = sync.Pool{New: func() any { return keyspace.NewNotes(nil) }}
+
+// Begin attributes the changes from now on to the saga that End names.
+func (s *Shard) Begin() {
+	s.theirs = recorders.Get().(*keyspace.Recorder)
+	keyspace.Reuse(s.theirs, s.ks)
+	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
+}
+
+// End gives the changes since Begin to a saga, whose branch on this shard is b.
+func (s *Shard) End(b *Branch, id Saga) {
+	r, first := s.theirs, b.of == nil
+	b.keys.locate(r)
+	b.keys.whole = b.keys.whole || s.touched.whole
+	s.Observer, s.theirs, s.touched.whole = s.own, nil, s.ownWhole
+	if ops := r.Cut(); len(ops) > 0 {
+		s.log.add(b, id, s.part(ops))
+	}
+	keyspace.Reuse(r, nil)
+	recorders.Put(r)
+	switch {
+	case b.of == nil:
+		b.keys.clear()
+	case first:
+		b.link(s)
+	}
+}
+
+// Commit appends the saga's changes to the log, if another shard has not done so.
+func (s *Shard) Commit(b *Branch) {
+	if b.of != nil {
+		s.changed(&b.keys, s.log.end(b.of, s.number, true))
+		b.unlink(s)
+	}
+}
+
+// Abort drops the saga's changes on this shard, which were undone.
+func (s *Shard) Abort(b *Branch) {
+	if b.of != nil {
+		s.log.end(b.of, s.number, false)
+		b.keys.clear()
+		b.unlink(s)
+	}
+}
+
+func (b *Branch) link(s *Shard) {
+	if b.next, s.branches = s.branches, b; b.next != nil {
+		b.next.prev = b
+	}
+}
+
+func (b *Branch) unlink(s *Shard) {
+	if b.next != nil {
+		b.next.prev = b.prev
+	}
+	if b.prev != nil {
+		b.prev.next = b.next
+	} else {
+		s.branches = b.next
+	}
+	b.of, b.prev, b.next = nil, nil, nil
+}
+
+// Prefetch begins to load what End or Commit needs that is so many pointers away from the engine, from 1 on. The caller
+// has prefetched what is nearer, and b, which may be nil.
+func (b *Branch) Prefetch(s *Shard, depth int) {
+	switch {
+	case depth == 1:
+		data.PrefetchFields(s, &s.all)
+	case depth == 2:
+		data.PrefetchAll(s.own)
+		if b != nil {
+			data.PrefetchSlice(b.keys.at)
+		}
+	case depth == 3 && b != nil:
+		for _, i := range b.keys.at {
+			data.PrefetchLine(&s.keys[i])
+		}
+	}
+}
