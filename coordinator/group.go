@@ -38,13 +38,6 @@ const (
 	ungrouped = kinds
 )
 
-// groups are those of one kind.
-type groups struct {
-	next    *instance // the group that collects calls, nil: there is none
-	running int       // groups under way that do not wait at locks
-	most    int       // how many calls the next group may have, 0: one
-}
-
 const (
 	// maxGroup is how many calls a group has at most. maxGroupBytes is how many bytes their
 	// words, or their replies, should have. A call with more than maxGroupCall bytes of words
@@ -56,12 +49,9 @@ const (
 	// writes must fit into one workspace.
 	maxScriptKeys  = 256
 	maxScriptBytes = saga.MaxWorkspaceBytes / 2
-	// maxRunning is how many groups of a kind a loop has under way while the next one
-	// collects.
-	maxRunning = 2
 	// maxSpareGroups is how many ended groups are kept for their memory, and keptGroupBytes
 	// how much each may have.
-	maxSpareGroups = 4
+	maxSpareGroups = 8
 	keptGroupBytes = 2 << 20
 )
 
@@ -80,7 +70,6 @@ type group struct {
 	keys     usedKeys // of changes
 	declared int      // keys of scripts
 	hash     uint64   // of the words of repeats
-	stuck    bool     // it waits at locks, and does not count as running
 }
 
 // NewGrouper returns the grouper of an event loop.
@@ -97,7 +86,7 @@ func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	}
 	of := &g.kinds[k]
 	if c := of.next; c != nil && !c.fits(k, call) {
-		g.begin(of)
+		of.full, of.next = append(of.full, c), nil
 	}
 	if of.next == nil {
 		of.next = g.collect(k, call)
@@ -260,9 +249,7 @@ func (c *instance) join(k kind, m member, call *saga.Call) {
 	} else {
 		c.calls.Calls = append(c.calls.Calls, saga.Call{})
 	}
-	out := c.out // all have the same protocol
-	call.OwnInto(&c.calls.Calls[n], &c.words, &out)
-	c.calls.Calls[n].Out = &c.out
+	call.OwnInto(&c.calls.Calls[n], &c.words, &c.out) // which is empty, and all have the same protocol
 }
 
 func (g *Grouper) instance(of *groups) *instance {
@@ -274,60 +261,6 @@ func (g *Grouper) instance(of *groups) *instance {
 	}
 	c.n, c.of, c.g = g.n, of, g
 	return c
-}
-
-// Waits tells whether a group waits for Begin or Refuse.
-func (g *Grouper) Waits() bool {
-	return slices.ContainsFunc(g.kinds[:], func(of groups) bool { return of.next != nil })
-}
-
-// Begin begins the groups that have collected calls, unless maxRunning of their kind are
-// under way. Those that wait at locks count only for repeats of the same words, which would wait behind them.
-// It is to be called at the end of each turn of the loop, with the time in Unix milliseconds.
-func (g *Grouper) Begin(now int64) {
-	for k := range g.kinds {
-		if of := &g.kinds[k]; of.next != nil && of.running < maxRunning && (kind(k) != repeats || g.queued[of.next.hash] < maxRunning) {
-			of.next.own.Now = now
-			g.begin(of)
-		}
-	}
-}
-
-// Refuse answers all collected calls with an error, as the node may not serve any more.
-func (g *Grouper) Refuse(why reply.Error) {
-	for k := range g.kinds {
-		of := &g.kinds[k]
-		c := of.next
-		if of.next = nil; c == nil {
-			continue
-		}
-		c.out.Error(why)
-		for _, m := range c.members {
-			m.driver.Done(m.ticket, c.out.Buf)
-		}
-	}
-}
-
-func (g *Grouper) begin(of *groups) {
-	c := of.next
-	of.next = nil
-	if of.running++; of == &g.kinds[repeats] {
-		g.queued[c.hash]++
-	}
-	c.id, c.driver = g.n.env.NewID(c.call.Now), c.members[0].driver
-	g.n.launch(c)
-}
-
-// notice updates the count of running groups, as this one may have begun or ended to wait
-// at locks.
-func (c *instance) notice() {
-	if stuck := c.coordinator.Stuck(); stuck != c.stuck {
-		if c.stuck = stuck; stuck {
-			c.of.running--
-		} else {
-			c.of.running++
-		}
-	}
 }
 
 // hand gives each member its reply.
@@ -392,9 +325,7 @@ func drive(c *instance, i int) {
 
 // dismiss keeps the memory of a group that has ended.
 func (c *instance) dismiss(named bool) {
-	if !c.stuck {
-		c.of.running--
-	}
+	c.of.running = slices.DeleteFunc(c.of.running, func(o *instance) bool { return o == c })
 	if queued := c.g.queued; c.of == &c.g.kinds[repeats] {
 		if queued[c.hash]--; queued[c.hash] == 0 {
 			delete(queued, c.hash)

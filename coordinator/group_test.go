@@ -139,8 +139,8 @@ func TestGroupsOfOneKind(t *testing.T) {
 		}
 	}
 	r.drain(c.posted)
-	if g.kinds[reads].running != 0 {
-		t.Errorf("%d groups run", g.kinds[reads].running)
+	if running := g.kinds[reads].running; len(running) != 0 {
+		t.Errorf("%d groups run", len(running))
 	}
 }
 

@@ -105,8 +105,6 @@ func (c *instance) settle() {
 		c.n.retire(c)
 	case c.Ended():
 		c.forget()
-	case c.of != nil:
-		c.notice()
 	}
 }
 

@@ -1,6 +1,8 @@
 package saga
 
-import "github.com/troupedb/troupe/shard/command"
+import (
+	"github.com/troupedb/troupe/shard/command"
+)
 
 // Plan is a program whose steps are known before it runs. None depends on another's reply, so all
 // run at once, and the client's reply is made of theirs. Its sagas need no coroutine, and one round
@@ -51,3 +53,6 @@ func (e *Env) plan(call *Call) *Plan {
 	}
 	return nil
 }
+
+// HasPlan tells whether calls of a command may be carried out by a plan.
+func (r *registry) HasPlan(cmd *command.Info) bool { return r.plans[cmd.ID] != nil }

@@ -1,16 +1,43 @@
 package session
 
 import (
+	"time"
+
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// maxDriving is how many calls a loop may coordinate before sessions that have commands in flight wait with the
-// next one: the state of all calls should fit into the processor's cache.
-const maxDriving = 128
+const (
+	// maxDriving is how many calls a loop may coordinate before sessions that have commands in flight wait with the
+	// next one: the state of all calls should fit into the processor's cache.
+	maxDriving = 128
+	// maxPlanned is that for calls with plans. Few of them are under way, as the others wait in their groups. So whole
+	// pipelines are taken in, and each is answered by one write.
+	maxPlanned = 1024
+)
+
+// crowded tells whether the loop coordinates so many calls that a session with commands in flight waits with this one.
+func (w *worker) crowded(info *command.Info) bool {
+	return w.driving >= maxDriving && (w.driving >= maxPlanned || !w.srv.Env.HasPlan(info))
+}
+
+// alarm gives a loop a turn within coordinator.GroupPatience, also if nothing else happens.
+type alarm struct {
+	conn *netloop.Conn // any of the loop's, also one that has ended
+	on   bool
+}
+
+func (a *alarm) set() {
+	if conn := a.conn; !a.on {
+		a.on = true
+		time.AfterFunc(coordinator.GroupPatience*time.Millisecond, func() { conn.PostLoop(func() { a.on = false }) })
+	}
+}
 
 // drive runs a call whose keys are on several nodes as a saga that the session's own loop coordinates. It is false
 // if the call would keep the loop too long, or may block its client.
@@ -49,6 +76,7 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	if w.grouper == nil {
 		w.grouper = w.srv.Sagas.NewGrouper()
 	}
+	w.alarm.conn = f.s.Conn
 	f.s.Replies.find(ticket).tell = batchCopies(w, call)
 	if w.grouper.Add((*driver)(f), ticket, call) {
 		return

@@ -129,7 +129,7 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 	case command.RouteSingle:
 		return f.sagas == 0 || !f.keys.has(args[info.KeyPos])
 	case command.RouteSaga:
-		if info.Flags&command.Blocking != 0 || s.w.driving >= maxDriving || s.Server.Env.Computes(&saga.Call{Cmd: info, Args: args}) {
+		if info.Flags&command.Blocking != 0 || s.w.crowded(info) || s.Server.Env.Computes(&saga.Call{Cmd: info, Args: args}) {
 			return false
 		}
 		keys := s.w.keysOf(info, args)

@@ -330,6 +330,7 @@ type elsewhere struct {
 	driving int // calls in flight that the loop coordinates
 	waiting int // sessions that await replies
 	grouper *coordinator.Grouper
+	alarm   alarm
 	sizes   sizes
 }
 
@@ -382,6 +383,9 @@ func (w *worker) begin() {
 		w.grouper.Refuse(errFenced)
 	} else {
 		w.grouper.Begin(now)
+	}
+	if w.grouper.Waits() {
+		w.alarm.set()
 	}
 }
 

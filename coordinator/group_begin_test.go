@@ -1,0 +1,78 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/locks"
+)
+
+// stuckLoop is a loop whose calls on the key "held" wait for the lock of an older saga.
+type stuckLoop struct {
+	*company
+	r       *rig
+	g       *Grouper
+	tickets uint64
+}
+
+func newStuckLoop(t *testing.T) *stuckLoop {
+	r := newRig(t, 5)
+	l := &stuckLoop{company: newCompany(), r: r, g: r.sagas.NewGrouper()}
+	l.g.kinds[writes].most = maxGroup
+	l.task(engine.TaskRun)
+	t.Cleanup(func() {
+		l.task(engine.TaskAbort)
+		l.await(r, l.g, int(l.tickets))
+		r.drain(l.posted)
+	})
+	return l
+}
+
+func (l *stuckLoop) task(kind engine.TaskKind) {
+	work := engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "held"}}}}
+	l.r.on(l.r.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
+		e.Do(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.r.now, Work: work})
+	})
+}
+
+// turn takes so many calls that set a key, lets time pass, and tells whether all groups have begun then.
+func (l *stuckLoop) turn(calls int, key string, millis int64) bool {
+	for range calls {
+		l.tickets++
+		l.g.Add(l.company, l.tickets, l.r.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
+	}
+	l.r.now += millis
+	l.g.Begin(l.r.now)
+	return !l.g.Waits()
+}
+
+func TestGroupBeginsAtOnceUnderLightLoad(t *testing.T) {
+	if l := newStuckLoop(t); !l.turn(fewCalls, "held", 0) || !l.turn(1, "free", 0) {
+		t.Error("a call waits for a few others")
+	}
+}
+
+func TestGroupCollectsUnderLoad(t *testing.T) {
+	l := newStuckLoop(t)
+	if !l.turn(8, "held", 0) || l.turn(15, "free", 0) || !l.turn(1, "free", 0) {
+		t.Error("the second group does not begin when it has twice the calls of the first")
+	}
+}
+
+// TestGroupsAreNotHeldBackForLong: neither full groups nor the one that collects wait long for those that are stuck.
+func TestGroupsAreNotHeldBackForLong(t *testing.T) {
+	l := newStuckLoop(t)
+	if l.turn(5*maxGroup, "held", 0); len(l.g.kinds[writes].running) != maxRunning {
+		t.Fatalf("%d full groups are under way", len(l.g.kinds[writes].running))
+	}
+	if l.turn(1, "free", GroupPatience-1); len(l.g.kinds[writes].running) != maxRunning {
+		t.Fatal("a further group has begun early")
+	}
+	if l.turn(0, "", 1); len(l.g.kinds[writes].full) > 0 {
+		t.Error("full groups are still held back")
+	}
+	if !l.turn(0, "", GroupPatience) {
+		t.Error("the last group is still held back")
+	}
+}
