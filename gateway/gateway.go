@@ -388,7 +388,7 @@ func (g *Gateway) beat(at time.Time, n int) {
 		g.Node.Env.Memory.SetCopies(p.Tick())
 	}
 	if n%reapEvery == 0 {
-		g.storage.checkpoint(g.Node.Env.Shards, g.Server.Stats.Commands.Load)
+		g.storage.checkpoint(g.Node.Env.Shards, Load(g))
 		g.Server.ReapIdle(now)
 		g.keeper.due(at)
 	}

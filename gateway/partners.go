@@ -93,7 +93,7 @@ func startPartners(g *Gateway, cfg *Config) {
 			}
 			return d
 		},
-		Load:      func() uint64 { return commandsRun(g) },
+		Load:      Load(g),
 		Wake:      func(ctx context.Context) error { return g.Node.WakeLog(ctx, g.sagas) },
 		Outcomes:  func() []changelog.Saga { return coordinator.Outcomes(g.sagas) },
 		Suspected: g.streams.Suspected,

@@ -127,7 +127,7 @@ func (r *replicas) outgoing(from directory.Number, id uint64, index int, number 
 	r.live[from] = o
 	r.done.Go(func() {
 		defer o.idle.Stop()
-		o.run(ctx, r.g.Node.Env.Shards[index], r.g.Server.Stats.Commands.Load)
+		o.run(ctx, r.g.Node.Env.Shards[index], Load(r.g))
 	})
 	return o
 }
@@ -177,7 +177,7 @@ func (r *replicas) copy(ctx context.Context, index int) (copied *dump.Replica, e
 		copied = dump.NewReplica(index, len(env.Shards))
 		d := env.Where.Load()
 		if d.Mine(index) {
-			err = copied.Take(ctx, env.Shards[index], r.g.Server.Stats.Commands.Load)
+			err = copied.Take(ctx, env.Shards[index], Load(r.g))
 		} else {
 			err = r.fetch(ctx, copied, index, d.Assignments[index].Owner)
 		}

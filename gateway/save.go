@@ -117,7 +117,7 @@ func (k *keeper) save(ctx context.Context) (changes uint64, err error) {
 		return 0, shardError{fmt.Errorf("%s not served", isOrAre(int64(n), "shard"))}
 	}
 	return changes, k.write(ctx, true, func(w *dump.Writer) error {
-		pace := dump.Pace{Load: k.g.Server.Stats.Commands.Load}
+		pace := dump.Pace{Load: Load(k.g)}
 		w.Rest = func() {
 			k.written.Store(int64(w.Keys()))
 			pace.Rest()
@@ -200,7 +200,7 @@ func (k *keeper) Status() session.SaveStatus {
 
 // Rewrite implements session.Saves.
 func (k *keeper) Rewrite() bool {
-	return k.g.storage.rewrite(k.g.Node.Env.Shards, k.g.Server.Stats.Commands.Load)
+	return k.g.storage.rewrite(k.g.Node.Env.Shards, Load(k.g))
 }
 
 // retryAfter is how long save points wait after a save that has failed.

@@ -87,5 +87,13 @@ func (g *Gateway) Joined(number directory.Number) bool {
 	return number == g.Node.Env.Where.Load().Self || g.streams.Reachable(number)
 }
 
-// commandsRun returns how many commands a node of a cluster has run, for clients of any node.
-func commandsRun(g *Gateway) uint64 { return g.Server.Stats.Commands.Load() + g.streams.Served() }
+// Load returns a function that tells how many commands the node has run, for clients of any node. Work in the background
+// makes pauses while that grows.
+func Load(g *Gateway) func() uint64 {
+	return func() uint64 {
+		if g.streams == nil {
+			return g.Server.Stats.Commands.Load()
+		}
+		return g.Server.Stats.Commands.Load() + g.streams.Served()
+	}
+}

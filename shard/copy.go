@@ -34,8 +34,10 @@ type Point struct {
 }
 
 const (
-	// copyChunk is about how many bytes are copied at a time, which takes about 100 µs.
+	// copyChunk is about how many bytes are copied at a time, and busyChunk how many while clients are served. Of small keys that
+	// are not in the processor's cache that takes about 150 µs.
 	copyChunk = 64 << 10
+	busyChunk = 16 << 10
 	// copyRest is how long the pause is after a chunk while clients are served, as a multiple of the time that the
 	// chunk has taken.
 	copyRest = 3
@@ -76,12 +78,16 @@ type copying struct {
 	h    *Handle
 	walk *engine.Walk
 	seen uint64 // Load
+	busy bool   // it has grown during the last chunk
 	done bool
 }
 
 // next copies the next chunk, or what is left.
 func (p *copying) next() error {
-	began, ops, more, gone := time.Now(), []byte(nil), false, false
+	began, ops, more, gone, chunk := time.Now(), []byte(nil), false, false, copyChunk
+	if p.busy {
+		chunk = busyChunk
+	}
 	p.h.Call(func(e *engine.Engine) {
 		if gone = p.walk.Gone(); gone {
 			return
@@ -90,7 +96,7 @@ func (p *copying) next() error {
 			p.done = p.walk.Finish(func(b []byte) { ops = append(ops, b...) }) && p.exact(e, ops)
 			return
 		}
-		ops, more = p.walk.Next(copyChunk, false)
+		ops, more = p.walk.Next(chunk, false)
 	})
 	switch {
 	case gone:
@@ -105,8 +111,8 @@ func (p *copying) next() error {
 		time.Sleep(heldPause)
 	}
 	if p.Load != nil {
-		if now := p.Load(); now != p.seen {
-			p.seen = now
+		now := p.Load()
+		if p.busy, p.seen = now != p.seen, now; p.busy {
 			time.Sleep(time.Duration(cmp.Or(p.Rest, copyRest)) * time.Since(began))
 		}
 	}

@@ -128,7 +128,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 		}
 		started(&cfg, g)
 		notify("READY=1\nSTATUS=It serves clients.")
-		gc := collector.Start(g.Server.Stats.Commands.Load, cfg.Cluster != nil && cfg.Cluster.Witness)
+		gc := collector.Start(gateway.Load(g), cfg.Cluster != nil && cfg.Cluster.Witness)
 		awaitEnd(cmd.Context(), g)
 		gc.Stop()
 		g.Stop()

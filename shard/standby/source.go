@@ -23,7 +23,7 @@ const undecidedPause = 5 * time.Millisecond
 
 // fillRest is the Rest of a fill. It is longer than usual: the standby has half as much again to do with a chunk as the owner, and has
 // clients too.
-const fillRest = 10
+const fillRest = 20
 
 // Fill copies a shard of this node to a standby, while it serves. The standby gets the records of log by the same link.
 // load is that of shard.Copy. The error may be shard.ErrGone, or one of ctx or the link.
