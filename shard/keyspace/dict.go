@@ -126,6 +126,7 @@ func (d *Dict) Release(n int) bool {
 		if len(refs) == n {
 			return false
 		}
+		data.Prefetch(d.ks.Arena, r)
 		refs = append(refs, r)
 		return true
 	})

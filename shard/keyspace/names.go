@@ -1,46 +1,112 @@
 package keyspace
 
-// names is a queue of distinct names. Its zero value is empty.
+import (
+	"bytes"
+	"hash/maphash"
+)
+
+// names is a queue of distinct names. It has no pointers for each name, and with few names no index, as every change of a
+// large value's element adds one. Its zero value is empty.
 type names struct {
-	in    map[string]struct{}
-	order []string
-	head  int
+	text []byte // all names, also those before head
+	ends []int  // of each in text
+	head int
+	// index has the numbers of all names in ends, from 1 on, by open addressing. It is nil with up to fewNames.
+	index []uint32
 }
 
-// add adds a name at the end; false: it is in the queue already.
-func (q *names) add(name []byte) bool {
-	if _, there := q.in[string(name)]; there {
-		return false
+const (
+	fewNames = 8
+	// keptNames is how many bytes of text an empty queue keeps for the next names.
+	keptNames = 512
+)
+
+// namesSeed keeps clients from choosing names that collide. It has no effect on the order.
+var namesSeed = maphash.MakeSeed()
+
+func (q *names) len() int { return len(q.ends) - q.head }
+
+func (q *names) at(i int) []byte {
+	from := 0
+	if i > 0 {
+		from = q.ends[i-1]
 	}
-	if q.in == nil {
-		q.in = map[string]struct{}{}
+	return q.text[from:q.ends[i]:q.ends[i]]
+}
+
+// find tells whether a name is in the queue. If not, and there is an index, it returns a free place for it there.
+func (q *names) find(name []byte) (place *uint32, there bool) {
+	if q.index == nil {
+		for i := q.head; i < len(q.ends) && !there; i++ {
+			there = bytes.Equal(q.at(i), name)
+		}
+		return nil, there
 	}
-	s := string(name)
-	q.in[s] = struct{}{}
-	q.order = append(q.order, s)
-	return true
+	for at := maphash.Bytes(namesSeed, name); ; at++ {
+		place = &q.index[at&uint64(len(q.index)-1)]
+		if i := int(*place) - 1; i < 0 || i >= q.head && bytes.Equal(q.at(i), name) {
+			return place, i >= 0
+		}
+	}
 }
 
 func (q *names) has(name []byte) bool {
-	_, there := q.in[string(name)]
+	_, there := q.find(name)
 	return there
 }
 
-func (q *names) len() int { return len(q.order) - q.head }
-
-// pop removes the first name, which must exist, and returns it.
-func (q *names) pop() string {
-	s := q.order[q.head]
-	q.order[q.head] = ""
-	q.head++
-	delete(q.in, s)
-	switch {
-	case q.head == len(q.order):
-		q.order, q.head = q.order[:0], 0
-	case q.head > len(q.order)/2 && q.head >= 64:
-		n := copy(q.order, q.order[q.head:])
-		clear(q.order[n:])
-		q.order, q.head = q.order[:n], 0
+// add adds a copy of a name at the end; false: it is in the queue already.
+func (q *names) add(name []byte) bool {
+	place, there := q.find(name)
+	if there {
+		return false
 	}
-	return s
+	q.text = append(q.text, name...)
+	q.ends = append(q.ends, len(q.text))
+	if place != nil {
+		*place = uint32(len(q.ends))
+	}
+	if len(q.ends) > max(fewNames, len(q.index)/2) {
+		q.rebuild()
+	}
+	return true
+}
+
+// rebuild forgets the names before head, and makes an index with room for as many more as there are.
+func (q *names) rebuild() {
+	if q.head > 0 {
+		from := q.ends[q.head-1]
+		q.text = bytes.Clone(q.text[from:])
+		q.ends, q.head = q.ends[:copy(q.ends, q.ends[q.head:])], 0
+		for i := range q.ends {
+			q.ends[i] -= from
+		}
+	}
+	size := 4 * fewNames
+	for size < 4*len(q.ends) {
+		size *= 2
+	}
+	q.index = make([]uint32, size)
+	for i := range q.ends {
+		place, _ := q.find(q.at(i))
+		*place = uint32(i + 1)
+	}
+}
+
+// pop removes the first name, which must exist, and returns it. It is valid until the next add.
+func (q *names) pop() []byte {
+	name := q.at(q.head)
+	if q.head++; q.head == len(q.ends) {
+		q.clear()
+	}
+	return name
+}
+
+// clear empties the queue.
+func (q *names) clear() {
+	if cap(q.text) > keptNames || cap(q.ends) > keptNames/8 {
+		*q = names{}
+		return
+	}
+	*q = names{text: q.text[:0], ends: q.ends[:0]}
 }

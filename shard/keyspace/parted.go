@@ -57,7 +57,7 @@ func (w tail) Part(k *Key, of Parted, name []byte) {
 // writeNamed writes the changed parts of a value.
 func writeNamed(r *Recorder, t *touched, o Parted) {
 	for t.elements.len() > 0 {
-		name := []byte(t.elements.pop())
+		name := t.elements.pop()
 		if val, there := o.Part(name); there {
 			r.element(name, val)
 		} else {

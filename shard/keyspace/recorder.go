@@ -105,9 +105,11 @@ func (r *Recorder) settle() {
 		}
 	}
 	for i := kept; i < len(r.touched); i++ {
-		name := r.touched[i].key.Name
-		if r.touched[i] = (touched{}); i < fewTouched {
-			r.touched[i].key.Name = name // its memory is used again
+		t := &r.touched[i]
+		name, elements := t.key.Name, t.elements
+		if *t = (touched{}); i < fewTouched { // whose memory is used again
+			elements.clear()
+			t.key.Name, t.elements = name, elements
 		}
 	}
 	r.touched, r.weighed, r.due = r.touched[:kept], kept, 0
@@ -319,7 +321,7 @@ func (r *Recorder) writeParts(t *touched, at data.Ref) {
 		writeNamed(r, t, o)
 	case Tabled:
 		for t.elements.len() > 0 {
-			name := []byte(t.elements.pop())
+			name := t.elements.pop()
 			if e := o.Table().Find(ks.Arena, ks.hash(name), name); e != 0 {
 				r.element(name, ks.Arena.Val(e))
 			} else {

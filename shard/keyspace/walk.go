@@ -136,7 +136,7 @@ func (w *Walk) Next(most int, still bool) (ops []byte, more bool) {
 	}
 	for _, d := range w.dbs {
 		for still && d.deferred.len() > 0 {
-			d.pending.add([]byte(d.deferred.pop()))
+			d.pending.add(d.deferred.pop())
 		}
 	}
 	r := w.changes
@@ -178,7 +178,7 @@ func (w *Walk) step(end int) bool {
 	for db, d := range w.dbs {
 		if w.in == nil && d.pending.len() > 0 {
 			var k Key
-			w.ks.Key(&k, db, []byte(d.pending.pop()))
+			w.ks.Key(&k, db, bytes.Clone(d.pending.pop()))
 			w.send(&k)
 			return true
 		}

@@ -1,0 +1,38 @@
+package keyspace
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// TestNames: the queue is a list without duplicates, however it grows and shrinks.
+func TestNames(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var q names
+		var model []string
+		for range rapid.IntRange(1, 30).Draw(t, "rounds") {
+			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 200), 0, 80).Draw(t, "added") {
+				name := strings.Repeat(string(rune('a'+n%20)), n/20)
+				there := slices.Contains(model, name)
+				if q.has([]byte(name)) != there || q.add([]byte(name)) == there {
+					t.Fatalf("%q is there: %v", name, there)
+				}
+				if !there {
+					model = append(model, name)
+				}
+			}
+			for range rapid.IntRange(0, len(model)).Draw(t, "popped") {
+				if got := q.pop(); string(got) != model[0] {
+					t.Fatalf("got %q, want %q", got, model[0])
+				}
+				model = model[1:]
+			}
+			if q.len() != len(model) {
+				t.Fatalf("%d names, want %d", q.len(), len(model))
+			}
+		}
+	})
+}
