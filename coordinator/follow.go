@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -26,6 +27,9 @@ func (n *Node) Follow(d *directory.Directory) bool {
 	before := n.Env.Where.Load()
 	if !n.Env.Where.Advance(d) {
 		return false
+	}
+	if n.Env.Log != nil && d.Level >= catalog.LevelOfPatches {
+		n.Env.Log.Patch(keyspace.PatchFrom)
 	}
 	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self
 	for i, h := range n.Env.Shards {

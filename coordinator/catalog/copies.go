@@ -11,7 +11,10 @@ import (
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
 // level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
 // copies at once. Versions from before are of level 0, and know none.
-const Level = 5
+const Level = 6
+
+// LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
+const LevelOfPatches = 6
 
 // levelOfWitnesses is the first one at which a member can be a witness.
 const levelOfWitnesses = 3

@@ -15,7 +15,8 @@ type Log struct {
 	safe atomic.Uint64
 	last atomic.Uint64
 	sleep
-	_ [40]byte // another cache line, so that readers of the above do not wait for those who append
+	format
+	_ [36]byte // another cache line, so that readers of the above do not wait for those who append
 
 	mu      sync.Mutex
 	chunk   []byte // new records are appended to it
@@ -42,6 +43,12 @@ type sleep struct{ asleep, far atomic.Bool }
 
 // Wake ends that. Shards append to the log once they know of it, see engine.WakeLog.
 func (s *sleep) Wake() { s.asleep.Store(false) }
+
+// format tells what the log's readers know.
+type format struct{ patchFrom atomic.Int32 }
+
+// Patch allows records from now on to have patches of small collections of so many bytes or more, see keyspace.Recorder.PatchFrom.
+func (f *format) Patch(from int32) { f.patchFrom.Store(from) }
 
 // piece is whole records.
 type piece struct {

@@ -1,6 +1,8 @@
 package changelog
 
 import (
+	"cmp"
+
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -131,6 +133,13 @@ func (s *Shard) Settled() bool {
 		}
 	}
 	return true
+}
+
+// Packed implements keyspace.Observer.
+func (s *Shard) Packed(k *keyspace.Key, before []byte) {
+	r := cmp.Or(s.theirs, s.own)
+	r.PatchFrom = int(s.log.patchFrom.Load())
+	r.Packed(k, before)
 }
 
 // Renamed implements keyspace.Observer.

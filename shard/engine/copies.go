@@ -193,6 +193,9 @@ func (c *copies) Key(k *keyspace.Key) { c.changed(k.Name) }
 // Expiry implements keyspace.Observer.
 func (c *copies) Expiry(k *keyspace.Key) { c.changed(k.Name) }
 
+// Packed implements keyspace.Observer.
+func (c *copies) Packed(k *keyspace.Key, _ []byte) { c.changed(k.Name) }
+
 // Bytes implements keyspace.Observer.
 func (c *copies) Bytes(k *keyspace.Key, _, _ int) { c.changed(k.Name) }
 

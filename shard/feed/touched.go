@@ -55,6 +55,9 @@ func (t *Touched) Flushed(int) { t.Count, t.Databases = t.Count+1, true }
 // Swapped implements keyspace.Observer.
 func (t *Touched) Swapped(a, _ int) { t.Flushed(a) }
 
+// Packed implements keyspace.Observer.
+func (t *Touched) Packed(k *keyspace.Key, _ []byte) { t.Key(k) }
+
 // Expiry implements keyspace.Observer.
 func (t *Touched) Expiry(k *keyspace.Key) { t.Key(k) }
 

@@ -16,6 +16,8 @@ import (
 type Observer interface {
 	// Key: the key is about to be created, replaced as a whole, or removed.
 	Key(k *Key)
+	// Packed: its small collection, whose bytes are given, is about to be changed, or to be replaced by a large one.
+	Packed(k *Key, before []byte)
 	// Expiry: its expiry is about to change.
 	Expiry(k *Key)
 	// Bytes: the bytes [from, to) of its string are about to change, or to be added.

@@ -88,6 +88,8 @@ func (m *Import) do(op byte) bool {
 		return false
 	case opPut:
 		return m.put()
+	case opPatch:
+		return m.patch()
 	case opRename:
 		return m.rename()
 	case opExpire:

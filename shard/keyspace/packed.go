@@ -41,7 +41,10 @@ func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 		if ks.journal != nil && !ks.journal.has(k) {
 			ks.remember(k, r)
 		}
-		ks.tell(Observer.Key, k)
+		ks.key.set(k)
+		for _, o := range ks.observers {
+			o.Packed(&ks.key, ks.Arena.Val(r))
+		}
 	}
 	return ks.Arena.Room(r)
 }

@@ -46,7 +46,7 @@ func Prefetch(a *Prefetcher, m *Import, ops []byte) {
 	data.PrefetchSlice(m.run)
 	data.PrefetchSlice(m.ks.dbs[0].occupied)
 	in, ks := cutter{rest: ops}, m.ks
-	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire {
+	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire && op != opPatch {
 		return
 	}
 	db, name := in.index(Databases-1), in.text()

@@ -12,7 +12,12 @@ import (
 // Cut makes a record: so a key that a command changes ten times is in its record once. Of a large
 // value it records only the parts that have changed.
 type Recorder struct {
+	// PatchFrom, if not 0, is from how many bytes on a small collection that changes is written as a patch. All who
+	// read the records must know of these.
+	PatchFrom int
+
 	writer
+	befores []byte             // see touched.before
 	keys    map[touchedKey]int // index in touched, if there are more than fewTouched
 	touched []touched
 	weighed int // how many of touched are counted in due
@@ -37,6 +42,7 @@ type touched struct {
 	whole    bool
 	expiry   bool
 	from, to int      // bytes of a string have changed, if to > 0
+	before   stretch  // of Recorder.befores: the small collection as it was, if it is to be patched
 	elements names    // of a table
 	edits    [][]byte // operations on a list
 	of       Object   // the value of elements or edits
@@ -113,6 +119,9 @@ func (r *Recorder) settle() {
 		}
 	}
 	r.touched, r.weighed, r.due = r.touched[:kept], kept, 0
+	if r.befores = r.befores[:0]; cap(r.befores) > maxSpare { // no key is held where there are patches
+		r.befores = nil
+	}
 	r.index(0)
 }
 
@@ -201,6 +210,18 @@ func (r *Recorder) touch(k *Key) *touched {
 // Key implements Observer.
 func (r *Recorder) Key(k *Key) { r.touch(k).whole = true }
 
+// Packed implements Observer.
+func (r *Recorder) Packed(k *Key, before []byte) {
+	switch t := r.touch(k); {
+	case t.whole, t.before.to > 0:
+	case r.PatchFrom == 0 || len(before) < r.PatchFrom:
+		t.whole = true
+	default:
+		t.before = stretch{len(r.befores), len(r.befores) + len(before)}
+		r.befores = append(r.befores, before...)
+	}
+}
+
 // Expiry implements Observer.
 func (r *Recorder) Expiry(k *Key) { r.touch(k).expiry = true }
 
@@ -223,7 +244,7 @@ func (r *Recorder) Renamed(from, to *Key) {
 // part returns the changes of the key's large value, nil if it will be written as a whole.
 func (r *Recorder) part(k *Key, of Object) *touched {
 	t := r.touch(k)
-	if t.whole = t.whole || t.of != nil && t.of != of; t.whole {
+	if t.whole = t.whole || t.before.to > 0 || t.of != nil && t.of != of; t.whole {
 		return nil
 	}
 	t.of = of
@@ -298,8 +319,11 @@ func (r *Recorder) write(t *touched) {
 	case at == 0:
 		r.head(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, at):
-	case t.whole, t.of != nil && ks.Object(at) != t.of, t.to > 0 && ks.IsInt(at):
+	case t.whole, t.of != nil && ks.Object(at) != t.of, t.to > 0 && ks.IsInt(at), t.before.to > 0 && !ks.IsPacked(at):
 		r.put(&t.key, at)
+	case t.before.to > 0:
+		r.head(opPatch, &t.key)
+		r.ops = appendPatch(ks.appendAttributes(r.ops, at), r.befores[t.before.from:t.before.to], ks.Arena.Val(at))
 	case t.of == nil && t.to == 0:
 		r.head(opExpire, &t.key)
 		r.ops = binary.AppendUvarint(r.ops, uint64(ks.Arena.Expiry(at)))

@@ -32,6 +32,9 @@ const (
 	opRename  = 14 // key, key: the value and expiry of the first move to the second, which does not exist
 	opExpire  = 15 // key, expiry
 	opCount   = 16 // how many elements the table has now
+	// opPatch: key, kind and form, expiry, clock of a small collection that the key has already, and what appendPatch writes.
+	// Older versions do not know it: see Recorder.PatchFrom.
+	opPatch = 17
 )
 
 // Forms of values that are not strings. A string has its encoding instead.

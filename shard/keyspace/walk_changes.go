@@ -33,6 +33,9 @@ func (w tail) Key(k *Key) {
 	w.changes.Key(k)
 }
 
+// Packed implements Observer.
+func (w tail) Packed(k *Key, _ []byte) { w.Key(k) }
+
 // Expiry implements Observer. Each part of a large value has its expiry, so that needs no record.
 func (w tail) Expiry(k *Key) {
 	if w.follows(k) && !w.within(k) {

@@ -42,6 +42,7 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	s.ks, s.copy = ks, ks.Successor(seed)
 	s.copy.Advance(ks.Now())
 	s.recorder, s.in = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
+	s.recorder.PatchFrom = 1 // so that all changes of small collections check patches
 }
 
 // Done implements engine.Recorder.

@@ -1,0 +1,90 @@
+package keyspace
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// patched records the change of a small collection from old to new, and returns the record and a copy that has old.
+func patched(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
+	ks, copied := New(0, 1<<14, 1), New(0, 1<<14, 1)
+	defer ks.Close()
+	ks.Key(&k, 0, []byte("key"))
+	copied.PutPacked(&k, 0, Hash, old, 0)
+	at := ks.PutPacked(&k, 0, Hash, old, 0)
+	r := NewNotes(ks)
+	r.PatchFrom = 1
+	defer ks.Observe(r)()
+	ks.EditPacked(&k, at)
+	ks.StorePacked(&k, at, new)
+	return r.Cut(), copied, k
+}
+
+// TestPatch: a patch makes the new value of the old one, however they differ, and is never much longer than that.
+func TestPatch(t *testing.T) {
+	text := rapid.SliceOfN(rapid.ByteRange('a', 'c'), 1, 300)
+	rapid.Check(t, func(t *rapid.T) {
+		old := bytes.Repeat(text.Draw(t, "old"), rapid.IntRange(1, 40).Draw(t, "times"))
+		new := slices.Clone(old)
+		for range rapid.IntRange(0, 6).Draw(t, "changes") {
+			from := rapid.IntRange(0, len(new)).Draw(t, "from")
+			new = slices.Replace(new, from, rapid.IntRange(from, min(from+400, len(new))).Draw(t, "to"), text.Draw(t, "text")...)
+		}
+		ops, copied, k := patched(old, new)
+		defer copied.Close()
+		if err := NewImport(copied, &Makers{}).Apply(ops); err != nil {
+			t.Fatal(err)
+		}
+		if got := copied.Arena.Val(copied.record(&k)); !bytes.Equal(got, new) || len(ops) > len(new)+800 {
+			t.Fatalf("%d bytes of operations make %q, want %q", len(ops), got, new)
+		}
+	})
+}
+
+// TestPatchIsShort: an element that is added, removed, changed or moved costs about its length, wherever it is, also
+// where all values are equal.
+func TestPatchIsShort(t *testing.T) {
+	var elements [][]byte
+	for i := range 500 {
+		elements = append(elements, fmt.Appendf(nil, "field:%d|%s", i*7919, bytes.Repeat([]byte("x"), 64)))
+	}
+	pack := func(list [][]byte) []byte {
+		body := slices.Concat(list...)
+		return append(fmt.Appendf(nil, "%06d", len(body)), body...)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		list := slices.Clone(elements)
+		if rapid.Bool().Draw(t, "removes") {
+			at := rapid.IntRange(0, len(list)-1).Draw(t, "removed")
+			list = slices.Delete(list, at, at+1)
+		}
+		if rapid.Bool().Draw(t, "adds") {
+			list = slices.Insert(list, rapid.IntRange(0, len(list)).Draw(t, "added"), []byte("another|value"))
+		}
+		ops, copied, _ := patched(pack(elements), pack(list))
+		if copied.Close(); len(ops) > 1024 {
+			t.Fatalf("%d bytes", len(ops))
+		}
+	})
+}
+
+// TestPatchOfAnotherValue: a patch is refused, and changes nothing, if it is damaged or is not of the value that is there.
+func TestPatchOfAnotherValue(t *testing.T) {
+	old := bytes.Repeat([]byte("0123456789"), 50)
+	ops, copied, k := patched(old, append([]byte("new"), old...))
+	defer copied.Close()
+	for n := 1; n < len(ops); n++ {
+		if NewImport(copied, &Makers{}).Apply(ops[:n]) == nil {
+			t.Errorf("%d of %d bytes are enough", n, len(ops))
+		}
+	}
+	old[400]++
+	copied.PutPacked(&k, copied.record(&k), Hash, old, 0)
+	if NewImport(copied, &Makers{}).Apply(ops) == nil || !bytes.Equal(copied.Arena.Val(copied.record(&k)), old) {
+		t.Error("another value was patched")
+	}
+}
