@@ -151,6 +151,9 @@ func hasNames(head []byte, pairs [][]byte) bool {
 
 // find returns the index of the node where id is or would be, -1 if it is before all.
 func (s *nodes) find(id ID) int {
+	if last := len(s.all) - 1; last >= 0 && s.all[last].base.Compare(id) <= 0 { // as for each new entry
+		return last
+	}
 	i, found := slices.BinarySearchFunc(s.all, id, func(n node, id ID) int { return n.base.Compare(id) })
 	if found {
 		return i
@@ -161,7 +164,7 @@ func (s *nodes) find(id ID) int {
 // get returns an entry.
 func (s *nodes) get(id ID) (e Entry, ok bool) {
 	i := s.find(id)
-	if i < 0 {
+	if i < 0 || s.all[i].last.Compare(id) < 0 {
 		return e, false
 	}
 	r := s.read(&s.all[i])
@@ -281,7 +284,7 @@ func (s *nodes) store(n *node, b []byte) {
 // put adds an entry that is not there at its place.
 func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	at := s.find(id)
-	if len(s.all) == 0 || at == len(s.all)-1 && s.end(true).Compare(id) < 0 {
+	if len(s.all) == 0 || at == len(s.all)-1 && (s.all[at].last.Compare(id) < 0 || s.end(true).Compare(id) < 0) {
 		s.add(id, pairs, full)
 		return
 	}

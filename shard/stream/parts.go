@@ -284,7 +284,7 @@ func (s *Stream) Put(name, val []byte) bool {
 func (v *values) whole() bool { return !v.bad && len(v.rest) == 0 }
 
 func putEntry(s *Stream, id ID, v *values) bool {
-	var pairs [][]byte
+	pairs := make([][]byte, 0, 16)
 	for len(v.rest) > 0 {
 		pairs = append(pairs, v.text(), v.text())
 	}
