@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -45,8 +46,14 @@ var selectRow = command.Row{Name: "select", Group: command.GroupConnection, Arit
 
 func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 	t.Helper()
+	return newLoggingRig(t, shards, nil, programs...)
+}
+
+// newLoggingRig is newRig for a node with a log.
+func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
+	t.Helper()
 	node, err := Start(Options{
-		Shards: shards, Seed: 1, Locals: []*command.Row{&selectRow}, Programs: programs,
+		Log: log, Shards: shards, Seed: 1, Locals: []*command.Row{&selectRow}, Programs: programs,
 		Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

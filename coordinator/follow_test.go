@@ -2,10 +2,14 @@ package coordinator
 
 import (
 	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -213,4 +217,28 @@ func TestPlaceInQuickTurns(t *testing.T) {
 			t.Errorf("importing: %v, epoch %d", e.Importing(7), e.Epoch())
 		}
 	})
+}
+
+// TestPatchesWaitForTheirLevel: the log has small collections whole while a member's version cannot read patches.
+func TestPatchesWaitForTheirLevel(t *testing.T) {
+	log := changelog.New()
+	r := &following{rig: newLoggingRig(t, 1, log)}
+	r.d = directory.Directory{
+		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Owner: 1, Epoch: 1}},
+		Members: []directory.Member{{Number: 1, Process: 1, Incarnation: 1}},
+	}
+	set := func(field int) uint64 {
+		before := log.Last()
+		r.submit(r.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
+		return log.Last() - before
+	}
+	r.next(func(d *directory.Directory) { d.Level = catalog.LevelOfPatches - 1 })
+	for field := range 100 {
+		set(field)
+	}
+	whole := set(100)
+	r.next(func(d *directory.Directory) { d.Level = catalog.LevelOfPatches })
+	if patch := set(101); whole < 6000 || patch > 400 {
+		t.Errorf("HSET takes %d bytes of the log before that level, and %d at it", whole, patch)
+	}
 }
