@@ -14,8 +14,7 @@ const chunkBytes = 1 << 20
 type Log struct {
 	safe atomic.Uint64
 	last atomic.Uint64
-	sleep
-	format
+	mode
 	_ [36]byte // another cache line, so that readers of the above do not wait for those who append
 
 	mu      sync.Mutex
@@ -38,17 +37,18 @@ type passes struct {
 	passed  atomic.Uint64
 }
 
-// sleep tells that nobody appends to a log, or that it takes long until a record is safe.
-type sleep struct{ asleep, far atomic.Bool }
+// mode is what is read for each record, and seldom changes.
+type mode struct {
+	asleep    atomic.Bool  // nobody appends to the log
+	far       atomic.Bool  // it takes long until a record is safe
+	patchFrom atomic.Int32 // see Patch
+}
 
-// Wake ends that. Shards append to the log once they know of it, see engine.WakeLog.
-func (s *sleep) Wake() { s.asleep.Store(false) }
-
-// format tells what the log's readers know.
-type format struct{ patchFrom atomic.Int32 }
+// Wake ends the log's sleep. Shards append to it once they know of that, see engine.WakeLog.
+func (m *mode) Wake() { m.asleep.Store(false) }
 
 // Patch allows records from now on to have patches of small collections of so many bytes or more, see keyspace.Recorder.PatchFrom.
-func (f *format) Patch(from int32) { f.patchFrom.Store(from) }
+func (m *mode) Patch(from int32) { m.patchFrom.Store(from) }
 
 // piece is whole records.
 type piece struct {

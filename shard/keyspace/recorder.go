@@ -251,9 +251,10 @@ func (r *Recorder) part(k *Key, of Object) *touched {
 	return t
 }
 
-func (r *Recorder) edit(t *touched, op []byte) {
+// edit adds an operation on a list, and returns its length.
+func (t *touched) edit(op []byte) int {
 	t.edits = append(t.edits, op)
-	r.due += len(op)
+	return len(op)
 }
 
 // Element implements Observer.
@@ -266,21 +267,21 @@ func (r *Recorder) Element(k *Key, of Tabled, _ uint64, name []byte) {
 // Inserted implements Observer.
 func (r *Recorder) Inserted(k *Key, of Sequenced, i int, val []byte) {
 	if t := r.part(k, of); t != nil {
-		r.edit(t, appendText(binary.AppendUvarint([]byte{opInsert}, uint64(i)), val))
+		r.due += t.edit(appendText(binary.AppendUvarint([]byte{opInsert}, uint64(i)), val))
 	}
 }
 
 // Removed implements Observer.
 func (r *Recorder) Removed(k *Key, of Sequenced, i, n int) {
 	if t := r.part(k, of); t != nil {
-		r.edit(t, binary.AppendUvarint(binary.AppendUvarint([]byte{opRemove}, uint64(i)), uint64(n)))
+		r.due += t.edit(binary.AppendUvarint(binary.AppendUvarint([]byte{opRemove}, uint64(i)), uint64(n)))
 	}
 }
 
 // Replaced implements Observer.
 func (r *Recorder) Replaced(k *Key, of Sequenced, i int, val []byte) {
 	if t := r.part(k, of); t != nil {
-		r.edit(t, appendText(binary.AppendUvarint([]byte{opReplace}, uint64(i)), val))
+		r.due += t.edit(appendText(binary.AppendUvarint([]byte{opReplace}, uint64(i)), val))
 	}
 }
 
