@@ -1,6 +1,7 @@
 package changelog_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/shard"
@@ -108,4 +109,25 @@ func TestCopy(t *testing.T) {
 	if how := r.Engine.KS.Differences(r.copy, 1000); how != "" {
 		t.Error(how)
 	}
+}
+
+// TestReload: DEBUG RELOAD makes a small collection of a large one that has shrunk. The log must have that, or the next
+// patch does not fit.
+func TestReload(t *testing.T) {
+	r := newRig(t)
+	r.log.Patch(1)
+	r.after("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
+	r.after("HDEL", "h", "long")
+	other := newRig(t)
+	other.after("HSET", "h", "a", "1")
+	reloaded := r.Engine.KS.Successor(1)
+	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Cut()); err != nil {
+		t.Fatal(err)
+	}
+	if !engine.Reload(r.Engine, reloaded) {
+		t.Fatal("the shard was not reloaded")
+	}
+	r.Engine.Settle()
+	r.after("HSET", "h", "b", "2")
+	r.log.Pass() // whose reader carries the records out
 }

@@ -13,10 +13,13 @@ func Reload(e *Engine, ks *keyspace.Keyspace) bool {
 	}
 	ks.Advance(e.KS.Now())
 	from := e.arrived
-	e.retire(ks)
+	old := replaceData(e, ks)
+	keyspace.ReportRepacked(old, ks)
+	e.discard(old)
 	if e.arrived = from; e.cfg != nil {
 		e.KS.SetAging(e.cfg.Aging)
 	}
+	e.record()
 	return true
 }
 

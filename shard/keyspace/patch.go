@@ -143,3 +143,18 @@ func (m *Import) patch() bool {
 	m.keys++
 	return true
 }
+
+// ReportRepacked reports a change of each key of ks that is a small collection here or in old, and has other bytes there. ks has
+// replaced old, and has the same values, but later records of them depend on their form.
+func ReportRepacked(old, ks *Keyspace) {
+	for db := range ks.dbs {
+		for _, k := range ks.names(db) {
+			var there Key
+			old.KeyInSlot(&there, db, k.Slot, k.Name)
+			was, is := old.record(&there), ks.record(&k)
+			if was == 0 || old.IsPacked(was) != ks.IsPacked(is) || ks.IsPacked(is) && !bytes.Equal(old.Arena.Val(was), ks.Arena.Val(is)) {
+				ks.tell(Observer.Key, &k)
+			}
+		}
+	}
+}
