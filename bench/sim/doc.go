@@ -40,7 +40,7 @@
 // on a node without faults, one after the other, and every reply and the final state
 // must be the same. That is strict serializability, as a call's moment is between its
 // beginning and its reply. A shard that was lost with its process is emptied in the
-// replay at the moment when it is open again. A call whose client was told UNKNOWN is
+// replay at the moment when it is open again (loss.go has the one kind of saga that spans such a moment). A call whose client was told UNKNOWN is
 // replayed if it took effect, all of it; one whose client was told that nothing was done
 // must not have taken effect. An acknowledged write stays unless its shard is lost. What a
 // crash has taken from the end of a log is taken from the history, and must not have been

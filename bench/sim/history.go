@@ -24,6 +24,7 @@ type moment struct {
 	after uint64
 	wrote bool // a task of its saga has changed something
 	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
+	own   halves
 }
 
 // happened makes this the moment of o.
@@ -53,6 +54,7 @@ func (w *World) unhappened(o *op) {
 func (w *World) lost(shard int) {
 	w.times[shard] = timing{}
 	w.history = append(w.history, &moment{shard: shard, emptied: true, sure: true})
+	lose(w.history, w.history[len(w.history)-1])
 }
 
 // spoiled notes that a shard has forgotten who watches its keys.

@@ -27,6 +27,7 @@ type reference struct {
 	watches map[*op][]saga.Watch // as the reference numbers them
 	moved   map[int]bool         // shards that have forgotten watches
 	ended   map[string]*process  // who has seen last that a key had ended
+	lost    map[*moment][]stored // what shards had when they were emptied
 }
 
 // replay runs the history on a reference and compares.
@@ -35,6 +36,7 @@ func (w *World) replay() {
 	defer stop()
 	for _, m := range w.history {
 		w.trace("REPLAY %v %v %v", m.gone, m.op, m.sure)
+		forth := r.goBack(m)
 		switch {
 		case m.gone != "":
 			r.expire(m)
@@ -49,6 +51,7 @@ func (w *World) replay() {
 		default:
 			r.compare(m.op)
 		}
+		forth()
 	}
 	var engines []*engine.Engine
 	for _, n := range w.nodes[1:] {
@@ -78,6 +81,7 @@ func newReference(w *World) (*reference, func()) {
 	env := saga.NewEnv(s.table, directory.Even(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, ended: map[string]*process{}, moved: map[int]bool{}}
+	r.lost = map[*moment][]stored{}
 	return r, func() {
 		system.Shutdown()
 		e.KS.Close()
@@ -106,20 +110,8 @@ func (r *reference) forgetful(key string) bool {
 
 // forget empties a shard, or only makes its watches void.
 func (r *reference) forget(m *moment) {
-	setup := r.w.o.Setup
-	r.moved[m.shard] = true
-	if !m.emptied {
-		return
-	}
-	for db := range usedDatabases {
-		for _, key := range keysOf(r.handle.Engine, db) {
-			if setup.slots.Shard(slot.Of([]byte(key))) == m.shard {
-				var k keyspace.Key
-				ks := r.handle.Engine.KS
-				ks.Key(&k, db, []byte(key))
-				ks.Remove(&k, ks.Peek(&k))
-			}
-		}
+	if r.moved[m.shard] = true; m.emptied {
+		r.lost[m] = r.exchange(m.shard, nil)
 	}
 }
 

@@ -180,7 +180,7 @@ func (s *shardNode) carryOut(t *engine.Task) {
 		t.Done = func(t *engine.Task) {
 			if t.Result == engine.Ran {
 				s.p.ran(t)
-				w.ran(t)
+				w.ran(s.p, t)
 			}
 			done(t)
 		}
@@ -188,7 +188,7 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	e.Do(t)
 	if t.Kind == engine.TaskRun && t.Result == engine.Ran {
 		s.p.ran(t)
-		w.ran(t)
+		w.ran(s.p, t)
 	}
 	s.settle()
 	if !crowded && e.Crowded() {

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"maps"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -68,16 +70,24 @@ func (p *process) replied(o *op, text string) {
 
 // ran notes that a saga has run a task. Once the last one has run, all its locks are there
 // together: this is the moment of the call, if it takes effect.
-func (w *World) ran(t *engine.Task) {
+func (w *World) ran(p *process, t *engine.Task) {
 	o, attempt := w.calls[t.Saga], t.Attempt
 	if o == nil || attempt < o.attempt || o.moment != nil && o.moment.sure {
 		return
 	}
-	wrote := t.Wrote || attempt == o.attempt && o.moment != nil && o.moment.wrote
+	wrote, own := t.Wrote, halves{}
+	if attempt == o.attempt && o.moment != nil {
+		wrote = wrote || o.moment.wrote
+		maps.Copy(own, o.moment.own)
+	}
+	if p == o.at {
+		own[t.Shard] = nil
+	}
 	if o.attempt = attempt; o.moment != nil {
 		w.unhappened(o)
 	}
-	w.happened(o).wrote = wrote
+	m := w.happened(o)
+	m.wrote, m.own = wrote, own
 }
 
 // committed notes that a saga commits at a shard.
