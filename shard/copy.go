@@ -23,6 +23,9 @@ type Copy struct {
 	Load func() uint64
 	// Rest, if not 0, stands for copyRest.
 	Rest int
+	// Chunk, if not 0, stands for copyChunk and busyChunk, and Sleep, if not nil, for time.Sleep, in the simulator.
+	Chunk int
+	Sleep func(time.Duration)
 }
 
 // Point is where in the node's log a copy is exact. The log's readers have got the records up to there, and no others.
@@ -51,6 +54,9 @@ const (
 // ErrGone.
 func (h *Handle) Copy(ctx context.Context, c Copy) error {
 	p := copying{Copy: c, h: h}
+	if p.Sleep == nil {
+		p.Sleep = time.Sleep
+	}
 	err := ErrGone
 	h.Call(func(e *engine.Engine) {
 		if !e.Closed() {
@@ -96,7 +102,7 @@ func (p *copying) next() error {
 			p.done = p.walk.Finish(func(b []byte) { ops = append(ops, b...) }) && p.exact(e, ops)
 			return
 		}
-		ops, more = p.walk.Next(chunk, false)
+		ops, more = p.walk.Next(cmp.Or(p.Chunk, chunk), false)
 	})
 	switch {
 	case gone:
@@ -108,12 +114,12 @@ func (p *copying) next() error {
 			return err
 		}
 	case !more:
-		time.Sleep(heldPause)
+		p.Sleep(heldPause)
 	}
 	if p.Load != nil {
 		now := p.Load()
 		if p.busy, p.seen = now != p.seen, now; p.busy {
-			time.Sleep(time.Duration(cmp.Or(p.Rest, copyRest)) * time.Since(began))
+			p.Sleep(time.Duration(cmp.Or(p.Rest, copyRest)) * time.Since(began))
 		}
 	}
 	return nil

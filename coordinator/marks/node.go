@@ -56,6 +56,8 @@ type Node struct {
 	Boot    uint64 // see catalog.Position
 	// After, if not nil, stands for time.AfterFunc, in the simulator.
 	After func(time.Duration, func())
+	// Poll, if not nil, stands for poll there.
+	Poll func(ctx context.Context, most time.Duration, done func() bool) (bool, error)
 
 	waiting atomic.Int32 // calls of Outlast
 
@@ -126,15 +128,31 @@ func (n *Node) Outlast(ctx context.Context) error {
 	n.mu.Unlock()
 	n.waiting.Add(1)
 	defer n.waiting.Add(-1)
-	for began := time.Now(); time.Since(began) < maxAge; {
-		if last := n.Catalog.Last(); old == 0 || last.Number > old || last.Number == old && len(last.Positions) == 0 {
-			return nil
+	wait := n.Poll
+	if wait == nil {
+		wait = poll
+	}
+	done, err := wait(ctx, maxAge, func() bool {
+		last := n.Catalog.Last()
+		return old == 0 || last.Number > old || last.Number == old && len(last.Positions) == 0
+	})
+	if done || err != nil {
+		return err
+	}
+	return n.Catalog.Set(ctx, catalog.Mark{})
+}
+
+// poll calls done until that returns true, for some time at most, and tells whether it has.
+func poll(ctx context.Context, most time.Duration, done func() bool) (bool, error) {
+	for began := time.Now(); time.Since(began) < most; {
+		if done() {
+			return true, nil
 		}
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return false, context.Cause(ctx)
 		case <-time.After(lookEvery):
 		}
 	}
-	return n.Catalog.Set(ctx, catalog.Mark{})
+	return false, nil
 }

@@ -77,7 +77,11 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uin
 		return a, 0, err
 	}
 	w := &checkpointFile{File: f}
-	a, err = w.copy(ctx, h, load)
+	how := shard.Copy{Load: load}
+	if d := s.o.Driver; d != nil {
+		how.Sleep, how.Chunk = d.Sleep, d.Chunk()
+	}
+	a, err = w.copy(ctx, h, how)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -135,7 +139,7 @@ func (w *checkpointFile) write(body []byte) error {
 }
 
 // copy writes the shard's data.
-func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, load func() uint64) (a about, err error) {
+func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, how shard.Copy) (a about, err error) {
 	a.Shard = h.Index
 	h.Call(func(e *engine.Engine) {
 		a.First, a.Slots, a.Seed = e.KS.Origin()
@@ -148,13 +152,15 @@ func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, load func() 
 		return a, err
 	}
 	var last []byte
-	err = h.Copy(ctx, shard.Copy{Write: w.write, Load: load, Exact: func(e *engine.Engine, rest []byte, at shard.Point) {
+	how.Write = w.write
+	how.Exact = func(e *engine.Engine, rest []byte, at shard.Point) {
 		last, a.Epoch, a.Time = rest, e.Epoch(), e.KS.Now()
 		a.Position, a.Needed = at.Position, at.Needed
 		for db := range keyspace.Databases {
 			a.Keys += e.KS.Len(db)
 		}
-	}})
+	}
+	err = h.Copy(ctx, how)
 	if err == nil && len(last) > 0 {
 		err = w.write(last)
 	}

@@ -29,6 +29,9 @@ func (f *failed) begin(s *Store, err error) {
 	f.err = err
 	s.setFull(true)
 	s.o.Logger.Error("the log cannot be written to the disk: writes wait, and new ones are refused, until it can", "error", err)
+	if s.o.Driver != nil {
+		return
+	}
 	go func() {
 		ticker := time.NewTicker(retryEvery)
 		defer ticker.Stop()

@@ -45,7 +45,7 @@ const tryAgain = 10 * time.Second
 // length there are none.
 func (s *Store) Due(percent, least int64) bool {
 	st := s.Stats()
-	if st.Running || st.Err != nil && time.Since(st.Began) < tryAgain {
+	if st.Running || st.Err != nil && now(s.o.Driver).Sub(st.Began) < tryAgain {
 		return false
 	}
 	return s.syncer.distrusts() || percent > 0 && s.Bytes() > max(least, st.Bytes/100*percent)
@@ -62,14 +62,14 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, load fun
 		return ErrRunning
 	}
 	defer r.one.Unlock()
-	began := time.Now()
+	began := now(s.o.Driver)
 	r.mu.Lock()
 	r.stats.Running, r.stats.Began = true, began
 	r.mu.Unlock()
 	bytes, keys, err := s.round(ctx, shards, load)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stats.Running, r.stats.Took, r.stats.Err = false, time.Since(began), err
+	r.stats.Running, r.stats.Took, r.stats.Err = false, now(s.o.Driver).Sub(began), err
 	if err == nil {
 		r.stats.Bytes, r.stats.Keys = bytes, keys
 	}

@@ -63,6 +63,8 @@ type Options struct {
 	Parted bool
 	// Segment is the size at which the log begins another segment, in bytes; 0: segmentBytes.
 	Segment int64
+	// Driver is nil but in the simulator.
+	Driver Driver
 }
 
 // Store writes the log of a node's shards, and checkpoints of these.
@@ -241,7 +243,7 @@ func (s *Store) write(records []byte, end uint64) error {
 // Close writes what the log still has, makes it durable and ends the store. Nothing may change any more.
 func (s *Store) Close() error {
 	s.log.Pass()
-	s.syncer.stop()
+	s.syncer.stop(s)
 	s.reader.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()

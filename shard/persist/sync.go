@@ -20,11 +20,12 @@ type syncer struct {
 	wake    chan struct{} // has an element if there is something to do now
 	end     chan struct{} // closed when the syncer must end
 	done    chan struct{} // closed when it has ended
+	driver  Driver        // nil: it has its goroutine
 
 	mu      sync.Mutex
 	retired []disk.File // earlier segments that are not durable yet
 	trust   trust
-	busy    sync.Mutex // held during a sync
+	busy    sync.Locker // held during a sync
 }
 
 // trust tells whether what was written is on the disk. After a sync has failed the system may have dropped what it had
@@ -55,12 +56,20 @@ func (y *syncer) set(t trust) {
 
 func (y *syncer) start(s *Store, durable uint64) {
 	y.durable.Store(durable)
+	if y.driver, y.busy = s.o.Driver, s.o.Driver; y.driver != nil {
+		return
+	}
+	y.busy = &sync.Mutex{}
 	y.wake, y.end, y.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	go y.run(s)
 }
 
 // stir makes the syncer look for work now.
 func (y *syncer) stir() {
+	if y.driver != nil {
+		y.driver.Stir()
+		return
+	}
 	select {
 	case y.wake <- struct{}{}:
 	default:
@@ -68,7 +77,11 @@ func (y *syncer) stir() {
 }
 
 // stop ends the syncer after a last sync.
-func (y *syncer) stop() {
+func (y *syncer) stop(s *Store) {
+	if y.driver != nil {
+		tend(s, true)
+		return
+	}
 	close(y.end)
 	<-y.done
 }
@@ -84,22 +97,27 @@ func (y *syncer) run(s *Store) {
 	defer close(y.done)
 	ticker := time.NewTicker(syncEvery)
 	defer ticker.Stop()
-	for ended := false; !ended; {
-		due := false
+	for {
 		select {
 		case <-y.end:
-			ended, due = true, true
+			tend(s, true)
+			return
 		case <-ticker.C:
-			due = Policy(s.policy.Load()) == EverySecond
+			Tend(s, true)
 		case <-y.wake:
+			Tend(s, false)
 		}
-		s.mu.Lock()
-		s.reserve()
-		s.mu.Unlock()
-		if due || Policy(s.policy.Load()) == Always {
-			if err := s.Sync(); err != nil {
-				s.o.Logger.Error("the log on the disk cannot be made durable", "error", err)
-			}
+	}
+}
+
+// tend reserves room for the log. It makes that durable if this is due, and with Always.
+func tend(s *Store, due bool) {
+	s.mu.Lock()
+	s.reserve()
+	s.mu.Unlock()
+	if due || Policy(s.policy.Load()) == Always {
+		if err := s.Sync(); err != nil {
+			s.o.Logger.Error("the log on the disk cannot be made durable", "error", err)
 		}
 	}
 }

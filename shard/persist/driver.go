@@ -1,0 +1,40 @@
+package persist
+
+import (
+	"sync"
+	"time"
+)
+
+// Driver takes the place of a Store's goroutines and clock, in the simulator. It calls Tend and Retry. These, and all other calls
+// that may wait for the disk, run as its coroutines.
+type Driver interface {
+	// Locker is held during a sync.
+	sync.Locker
+	// Stir asks for a call of Tend. It must not block.
+	Stir()
+	Now() time.Time
+	// Sleep and Chunk are those of shard.Copy.
+	Sleep(time.Duration)
+	Chunk() int
+}
+
+// Tend reserves room for the log, and makes that durable if the policy wants it. tick tells that another second has passed.
+func Tend(s *Store, tick bool) { tend(s, tick && Policy(s.policy.Load()) == EverySecond) }
+
+// Retry tries again to write what the disk has not taken, if there is any.
+func Retry(s *Store) {
+	s.mu.Lock()
+	waits := s.failed.err != nil
+	s.mu.Unlock()
+	if waits {
+		s.retry()
+	}
+}
+
+// now returns the time by the driver's clock, if there is one.
+func now(d Driver) time.Time {
+	if d != nil {
+		return d.Now()
+	}
+	return time.Now()
+}
