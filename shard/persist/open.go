@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -41,6 +42,11 @@ func Open(o Options) (*Store, *Restored, error) {
 	if found.ID, err = identify(o.FS, names); err != nil {
 		return nil, nil, err
 	}
+	for _, g := range l.segments {
+		if err := syncLeft(o.FS, g.name()); err != nil {
+			return nil, nil, err
+		}
+	}
 	s, err := start(o, l.segments, l.end)
 	if err != nil {
 		return nil, nil, err
@@ -51,6 +57,15 @@ func Open(o Options) (*Store, *Restored, error) {
 		}
 	}
 	return s, found, s.Sync()
+}
+
+// syncLeft makes a file durable that an earlier process has written. That may have ended before it synced, and what comes next builds on it.
+func syncLeft(fs disk.FS, name string) error {
+	f, err := fs.Append(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // loader reads checkpoints and the log.

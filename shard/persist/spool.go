@@ -42,7 +42,9 @@ func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
 		}
 		if goesOn = goesOn && (s.first == 0 || n == s.last+1); goesOn {
 			s.first, s.last = cmp.Or(s.first, n), n
-			goesOn, err = s.read(name, each)
+			if goesOn, err = s.read(name, each); err == nil {
+				err = syncLeft(fs, name)
+			}
 		} else {
 			err = fs.Remove(name)
 		}
