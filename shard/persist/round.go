@@ -138,6 +138,9 @@ func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() u
 			return bytes, keys, nil
 		}
 	}
+	if err := s.syncTo(s.log.Last()); err != nil { // the log must say that shards have left before their checkpoints go
+		return 0, 0, err
+	}
 	all = true
 	if err := s.sweep(names); err != nil {
 		return 0, 0, err

@@ -1,7 +1,10 @@
 package replay
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/changelog"
@@ -33,6 +36,7 @@ type shard struct {
 	epoch    uint64
 	position uint64 // what the log has up to there is in data
 	missing  bool   // the node has the shard, and its data is still to come, see Put
+	lacks    bool   // the log has changes of it without its data, which is an error unless the shard leaves
 	parted   *Data  // what the shard had when it was closed, see Take
 	arriving *Data  // of the last move, nil: there is none
 	arrived  uint64 // the number of that, 0: it is not complete
@@ -159,7 +163,7 @@ func (r *Replay) Close() {
 // End waits until everything is carried out, and returns what has come of it. The Replay must not be used any more.
 func (r *Replay) End() (*State, error) {
 	r.workers.close()
-	if err := r.workers.err(); err != nil {
+	if err := cmp.Or(r.workers.err(), lacking(r)); err != nil {
 		r.workers.list = nil
 		r.Close()
 		return nil, err
@@ -255,7 +259,9 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	}
 	switch kind {
 	case changelog.Changes:
-		if !s.missing {
+		if s.data == nil && !s.missing && !r.partial {
+			s.lacks = true
+		} else if !s.missing {
 			return r.apply(s.data, p)
 		}
 	case changelog.Opened:
@@ -266,7 +272,7 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 			s.parted, s.data = s.data, nil
 		}
 		r.drop(p.Shard, &s.data)
-		s.missing = false
+		s.missing, s.lacks = false, false
 	case changelog.Arriving:
 		o, err := changelog.ParseOpening(p.Operations)
 		if err != nil {
@@ -275,20 +281,29 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 		r.drop(p.Shard, &s.arriving)
 		s.arriving, s.arrived = NewData(r.makers, o.First, o.Slots, o.Seed), 0
 	case changelog.Incoming:
-		if s.arriving != nil || !r.partial {
+		if s.arriving != nil { // else the move has begun before the first record
 			return r.apply(s.arriving, p)
 		}
 	case changelog.Arrived:
 		if s.arriving != nil {
 			s.arrived = p.Epoch
-		} else if !r.partial {
-			return errNoShard
 		}
 	}
 	return nil
 }
 
 var errNoShard = errors.New("a change of a shard that is not there")
+
+// lacking returns an error if the node has a shard at the end of the log whose data is not there. A shard that has left before
+// has no checkpoint, though the log may still have its last changes.
+func lacking(r *Replay) error {
+	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
+		if r.shards[n].lacks {
+			return fmt.Errorf("shard %d: %w", n, errNoShard)
+		}
+	}
+	return nil
+}
 
 func (r *Replay) apply(to *Data, p *changelog.Part) error {
 	if to == nil {
@@ -321,7 +336,7 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	}
 	r.drop(p.Shard, &s.data)
 	r.drop(p.Shard, &s.parted)
-	s.missing = false
+	s.missing, s.lacks = false, false
 	switch {
 	case o.From == changelog.Empty:
 		s.data = NewData(r.makers, o.First, o.Slots, o.Seed)
@@ -333,7 +348,7 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 		}
 		s.missing = s.data == nil
 	case s.arrived == 0:
-		return errNoShard
+		s.lacks = true
 	default: // by a move, or kept after a move by whose end the process has died
 		s.data, s.arriving, s.arrived = s.arriving, nil, 0
 	}
