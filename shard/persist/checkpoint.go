@@ -81,7 +81,11 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uin
 	if d := s.o.Driver; d != nil {
 		how.Sleep, how.Chunk = d.Sleep, d.Chunk()
 	}
-	a, err = w.copy(ctx, h, how)
+	trusted, cancel := s.syncer.whileTrusted(ctx)
+	defer cancel()
+	if a, err = w.copy(trusted, h, how); errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		err = ErrLost
+	}
 	if err == nil {
 		err = f.Sync()
 	}

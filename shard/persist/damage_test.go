@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -136,8 +137,23 @@ func TestNoRoomAhead(t *testing.T) {
 	n.Work()
 }
 
-// TestFailedSync: after a sync has failed nothing counts as safe before all shards are on the disk anew.
+// TestFailedSync: after a sync has failed nothing counts as safe before the log is written anew. If the system has dropped a part of
+// that, all shards must be on the disk anew.
 func TestFailedSync(t *testing.T) {
+	t.Run("cached", func(t *testing.T) { failSync(t, false) })
+	t.Run("dropped", func(t *testing.T) { failSync(t, true) })
+}
+
+// dropEnd makes the last bytes of the log zeros.
+func dropEnd(fs *disk.Memory) {
+	names, _ := fs.List()
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
+	b, _ := fs.ReadFile(names[len(names)-1])
+	clear(b[len(b)-24:])
+	fs.Write(names[len(names)-1], b)
+}
+
+func failSync(t *testing.T, dropped bool) {
 	n := written(t, 5)
 	await(t, "the log to be safe", func() bool { return n.Log.Safe() == n.Log.Last() })
 	failed := false
@@ -160,14 +176,19 @@ func TestFailedSync(t *testing.T) {
 	if err := n.store.Sync(); !errors.Is(err, persist.ErrLost) || n.Log.Safe() != safe || !n.store.Due(100, 1<<30) {
 		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Safe(), n.Log.Last(), n.store.Due(100, 1<<30))
 	}
-	if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
-		if n.Log.Safe() != safe {
-			t.Error("the log is safe before all shards are on the disk")
+	if dropped {
+		dropEnd(n.fs)
+	}
+	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrLost) { // a prepared saga may need the damaged part
+		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
+			if dropped && n.Log.Safe() != safe {
+				t.Error("the log is safe before all shards are on the disk")
+			}
+			n.Work() // sagas end
+			return 0
+		}); err != nil {
+			t.Fatal(err)
 		}
-		n.Work() // sagas end
-		return 0
-	}); err != nil {
-		t.Fatal(err)
 	}
 	n.Log.Pass()
 	await(t, "the log to be safe again", func() bool { return n.Log.Safe() == n.Log.Last() && !n.store.Full() })

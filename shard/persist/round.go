@@ -94,14 +94,22 @@ func Secure(ctx context.Context, s *Store, shards []*shard.Handle, load func() u
 }
 
 func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() uint64) (bytes int64, keys int, err error) {
-	all := false // each shard has a checkpoint of this round
+	all := false                   // each shard has a checkpoint of this round
+	failed := s.syncer.distrusts() // before the cut, so that the last segment is newer than the failure
 	needed, err := s.cut()
 	if err != nil {
 		return 0, 0, err
 	}
-	if s.syncer.distrusts() {
-		s.syncer.set(regaining)
-		defer func() { s.regain(all && err == nil) }()
+	if failed {
+		switch cut, why := needed, rewrite(s); {
+		case why == nil:
+			s.regain(true)
+		case !errors.Is(why, ErrCorrupt):
+			return 0, 0, why
+		default:
+			s.syncer.set(regaining)
+			defer func() { s.regain(all && err == nil && needed == cut) }() // else the damaged part is still needed
+		}
 	}
 	if s.o.Outcomes != nil {
 		for _, id := range s.o.Outcomes() {

@@ -25,11 +25,13 @@ type syncer struct {
 	mu      sync.Mutex
 	retired []disk.File // earlier segments that are not durable yet
 	trust   trust
+	sound   uint64      // up to where the log was durable when it was trusted last
+	abort   func()      // ends the checkpoint that is being made, may be nil
 	busy    sync.Locker // held during a sync
 }
 
 // trust tells whether what was written is on the disk. After a sync has failed the system may have dropped what it had
-// not written, and later syncs succeed without that. Only checkpoints of all shards make it good.
+// not written, and later syncs succeed without that. The next round of checkpoints makes it good, see rewrite.
 type trust uint8
 
 const (
@@ -51,7 +53,12 @@ func (y *syncer) distrusts() bool {
 func (y *syncer) set(t trust) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	y.trust = t
+	if y.trust == trusted {
+		y.sound = y.durable.Load()
+	}
+	if y.trust = t; t == lost && y.abort != nil {
+		y.abort()
+	}
 }
 
 func (y *syncer) start(s *Store, durable uint64) {
@@ -186,8 +193,7 @@ func (s *Store) syncFiles(retired []disk.File, file disk.File) error {
 	return nil
 }
 
-// regain ends a round of checkpoints after a sync had failed. If all shards are on the disk what was written counts as
-// safe again.
+// regain ends the attempt to make a failed sync good. If all shards are on the disk what was written counts as safe again.
 func (s *Store) regain(all bool) {
 	if !all {
 		s.syncer.set(lost)
