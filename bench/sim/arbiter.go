@@ -45,6 +45,7 @@ func (a *arbiter) found() {
 		n.p.lease.Acked(n.p.beat(), a.d.Epoch)
 		if a.w.o.Copies || a.w.o.Whole {
 			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
+			n.p.drive.found()
 		}
 	}
 }

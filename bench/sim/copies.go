@@ -104,6 +104,7 @@ func read(p *process, image *disk.Memory) *replay.State {
 func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
 	if s.p.w.o.Whole { // or is filled
 		engine.Adopt(s.engine, data, changelog.Taken, s.p.clock())
+		s.p.drive.secure(s.index)
 		return
 	}
 	s.p.log.Bring(s.index, assigned.Epoch, data)

@@ -27,6 +27,7 @@ type storage struct {
 	kept     map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
 	waiting  []output
 	marks    *marks.Node // nil: there are no blackouts
+	drive    *drive      // nil: nothing is synced but for marks, and the disk never fails
 	copied
 }
 
@@ -42,7 +43,9 @@ func (s *storage) open(p *process) {
 		return
 	}
 	log := changelog.New()
-	store, found, err := persist.Open(persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never})
+	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
+	s.drive = newDrive(p, &o)
+	store, found, err := persist.Open(o)
 	if err != nil {
 		p.w.fail("node %d cannot read its disk: %v", p.number, err)
 		return
@@ -53,6 +56,7 @@ func (s *storage) open(p *process) {
 	if s.replicas = map[*process]*replica{}; p.w.ledger != nil {
 		s.marks = newMarks(p)
 	}
+	s.drive.start()
 	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 		if r.Safe(end); !p.w.o.Whole {
 			s.written = end
@@ -82,7 +86,11 @@ func (s *storage) close() {
 	if s.store == nil {
 		return
 	}
-	n.disk = n.disk.Copy() // without what the store still writes
+	if s.drive != nil {
+		s.drive.stop()
+	} else {
+		n.disk = n.disk.Copy() // without what the store still writes
+	}
 	if s.p.image == nil {
 		s.p.image = n.disk
 	}
@@ -155,6 +163,9 @@ const (
 
 // folder is the number of the node's folder, 0: it has no disk.
 func (s *storage) folder() uint64 {
+	if s.drive != nil && s.p.w.o.Copies { // each process has a new disk
+		return s.p.incarnation<<16 | uint64(s.p.number)
+	}
 	if s.log == nil || s.p.w.o.Copies {
 		return 0
 	}

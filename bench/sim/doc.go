@@ -1,7 +1,7 @@
 // Package sim runs a whole cluster under one seed: gateways with their clients, saga
 // coordinators, shard engines, streams between nodes, moves of shards, and an arbiter
 // that stands for the catalog. The scheduler, the network, the clocks and the faults
-// all follow from the seed, and nothing else is there, no goroutine and no socket. A
+// all follow from the seed, and nothing else is there: no socket, and no goroutine that could change the course. A
 // seed that fails fails again.
 //
 // The engines are the product's own: shard/engine, coordinator.Coordinators with its
@@ -31,6 +31,12 @@
 // worlds nodes have disks (disk.go: shard/persist, on files in memory). Then any number of them may
 // crash at once, and each comes back with what it has written.
 //
+// In the worlds of drive_test.go the product's stores also sync and make checkpoints, as coroutines that wait at the disk, at shards and
+// for marks (jobs.go, drive.go), and processes crash in the middle of that. Disks are full for a while. A sync takes two seconds, or
+// fails and never writes its data. A crash leaves unsynced what was so, and a loss of power tears or takes that (files.go). With copies
+// each crash loses the disk. Not there: the gateway's refusal of writes while the disk is full, copies on disks, faults while a
+// process reads its disk, and a system that drops the data of a failed sync from its cache.
+//
 // # What is checked
 //
 // Clients run random commands, transactions with and without WATCH, scripts that
@@ -56,12 +62,18 @@
 // such a copy takes over, and from a process without a lease; no shard is given up. Copies get each record once, and are compared
 // with their owners by digests. With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
 //
+// With checkpoints a copy of a disk is read at each crash, and now and then: as it is, after a loss of power, or with a flipped bit
+// (audit.go). The log ends no earlier than it was safe, and checkpoints and log give each shard the digest that it had at that position.
+// A flipped bit is reported or does no harm, but in the last frames, where it looks like a torn end.
+//
+// The limits of held output and of queues are not checked here: the gates and links that have them are imitations.
+//
 // At the end all faults are over. Then every client has one reply to each call, and in
 // good time no lock, journal, participant or decision is left.
 //
 // # Running it
 //
-// go test ./bench/sim runs 2,200 seeds, a hundred of each kind. For more:
+// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints. For more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000

@@ -23,6 +23,7 @@ type node struct {
 	sagas        []*coordinator.Coordinators // of all its processes
 	p            *process                    // nil while none runs
 	disk         *disk.Memory                // what its processes have written, nil: it has none
+	truth        truth                       // what that must have
 }
 
 // process is what runs on a node: a gateway for clients, coordinators, and shards,
@@ -119,11 +120,12 @@ func (n *node) crash(ms int64) {
 	}
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
+	end := p.drive.crash(p.written)
 	switch o := &n.w.o; {
 	case p.cut != nil:
 		p.forget(*p.cut)
 	case !(o.Whole && o.Copies) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
-		p.forget(p.written)
+		p.forget(end)
 	}
 	p.close()
 	n.p, n.pausedUntil = nil, 0

@@ -75,7 +75,7 @@ func (m *marking) ask(step int) {
 		if r.Step, r.To = step, member.Process; p == nil {
 			return
 		}
-		remote(m.by, p, func() {
+		remote(m.by, p, p.drive.job(func() {
 			a, err := p.marks.Answer(context.Background(), r)
 			if p.release(); err != nil {
 				return
@@ -86,7 +86,7 @@ func (m *marking) ask(step int) {
 					m.answered(step, positions)
 				}
 			})
-		})
+		}))
 	}
 }
 
@@ -142,6 +142,7 @@ func rewind(p *process, position uint64) {
 	if n.rewound = position; end <= position {
 		return
 	}
+	n.truth.cut(position)
 	if err := persist.Rewind(n.disk, position, end); err != nil {
 		p.w.fail("node %d: %v", n.number, err)
 	}

@@ -33,7 +33,7 @@ type worldKind struct {
 	make  func(seed uint64) Options
 }
 
-var worldKinds = []worldKind{
+var worldKinds = append([]worldKind{
 	{"node", 4, "Panics Stalls Groups Expired Crowds", func(seed uint64) Options {
 		o := Options{Nodes: 1, Clients: 3 + int(seed%4), Calls: 10}
 		if seed%2 == 1 {
@@ -88,7 +88,7 @@ var worldKinds = []worldKind{
 		cluster(Faults{
 			Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
-}
+}, driveKinds...)
 
 // with changes the options that make returns.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
@@ -145,7 +145,7 @@ func TestSeeds(t *testing.T) {
 	for _, k := range worldKinds {
 		t.Run(k.name, func(t *testing.T) {
 			var all Stats
-			for i := range *seeds {
+			for i := range k.count() {
 				all.add(run(t, k.options(t, *first+uint64(i))))
 				if t.Failed() {
 					return

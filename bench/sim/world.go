@@ -27,6 +27,8 @@ type Faults struct {
 	SetBack bool
 	// Blackout is the probability in a faultTick that all machines lose their power, in a whole world with disks.
 	Blackout float64
+	// Disk, if not nil, makes stores of a whole world sync and make checkpoints, on disks that fail (drive.go).
+	Disk *DiskFaults
 }
 
 // Options make a World.
@@ -172,6 +174,7 @@ type Disks struct {
 	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
 	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
 	Elections, Fills, Compared, Added, Removed, Blackouts, Rewinds int
+	Drives
 }
 
 func (s *Stats) add(o Stats) { add(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
@@ -319,7 +322,7 @@ func healed(w *World) bool {
 // agreed tells that all nodes serve under the same directory and have streams.
 func (w *World) agreed() bool {
 	for _, n := range w.nodes[1:] {
-		if n.p == nil || !n.p.serving() || n.p.env.Where.Load().Epoch != w.arbiter.d.Epoch {
+		if n.p == nil || !n.p.serving() || n.p.drive.troubled() || n.p.env.Where.Load().Epoch != w.arbiter.d.Epoch {
 			return false
 		}
 		for _, o := range w.nodes[1:] {

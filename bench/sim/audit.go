@@ -1,0 +1,161 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// At each crash, and now and then while a process runs, the simulator reads a copy of its disk as the next process would. The log must
+// not end before what was safe, and checkpoints and log must give each shard the digest that it had at that position.
+
+// audits is how often the disk of a running process is read, in a driveTick.
+const audits = 0.02
+
+// truth has the digests of a node's shards at the ends of the log's frames, in their order. A shard in which a saga has locks has none.
+type truth []digest
+
+type digest struct {
+	position uint64
+	shard    int
+	sum      uint64
+}
+
+// note adds the digests that the shards have now.
+func (t *truth) note(d *drive) {
+	for i, s := range d.p.shards {
+		if s != nil && !s.engine.Closed() && !s.engine.AnyLocked() && !slices.Contains(d.unsecured, i) {
+			*t = append(*t, digest{d.p.last(), i, digestOf(s.engine.KS)})
+		}
+	}
+}
+
+// cut forgets what was after a position, as the log goes on from there in another way.
+func (t *truth) cut(position uint64) {
+	*t = slices.DeleteFunc(*t, func(d digest) bool { return d.position > position })
+}
+
+// digestOf returns the sum of the digests of all slots that have keys.
+func digestOf(ks *keyspace.Keyspace) (sum uint64) {
+	var slots []int
+	for i := range briefs { // Scan leaves out keys whose time has come
+		slots = append(slots, int(slot.Of([]byte(brief(i)))))
+	}
+	for db := range usedDatabases {
+		ks.Scan(db, 0, 1<<40, func(r data.Ref) { slots = append(slots, int(slot.Of(ks.Arena.Key(r)))) })
+	}
+	slices.Sort(slots)
+	first, count, _ := ks.Origin()
+	for _, n := range slices.Compact(slots) {
+		if n >= first && n < first+count {
+			sum += keyspace.Digest(ks, n)
+		}
+	}
+	return sum
+}
+
+// load reads a disk, which it changes, and returns where its log ends. The caller closes what was found.
+func load(image *disk.Memory) (found *persist.Restored, end uint64, err error) {
+	log := changelog.New()
+	store, found, err := persist.Open(persist.Options{FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never})
+	if err != nil {
+		return nil, 0, err
+	}
+	return found, log.Last(), store.Close()
+}
+
+// audit reads the disk as a crash would leave it now, or a loss of power, or with a flipped bit.
+func (d *drive) audit() {
+	p, always := d.p, d.faults.Policy == persist.Always
+	switch how := p.w.rng.IntN(3); {
+	case how == 0:
+		d.examine(p.node.disk.Copy(), p.written, "as it is")
+	case how == 1 && always:
+		d.examine(d.outage(), p.written, "without power")
+	case how == 1:
+		d.examine(d.outage(), 0, "without power")
+	case always:
+		d.flip(d.files.vouched)
+	default:
+		d.flip(0)
+	}
+}
+
+// examine reads a disk, whose log must not end before a position, and returns where it does.
+func (d *drive) examine(image *disk.Memory, least uint64, how string) (end uint64) {
+	p := d.p
+	names, _ := image.List()
+	found, end, err := load(image)
+	if err != nil {
+		p.w.fail("the disk of node %d cannot be read %s: %v; it has %v", p.number, how, err, names)
+		return least
+	}
+	d.compare(found, end, least, how)
+	return end
+}
+
+// compare holds what was found on a disk against the truth, and closes it.
+func (d *drive) compare(found *persist.Restored, end, least uint64, how string) {
+	p, w := d.p, d.p.w
+	defer found.Close()
+	if found.Cut > 0 {
+		w.Stats.Torn++
+	}
+	if end < least {
+		w.fail("the log of node %d ends at %d %s, and was safe up to %d", p.number, end, how, least)
+	}
+	for _, want := range p.node.truth {
+		if want.position != end {
+			continue
+		}
+		w.Stats.Digests++
+		if got, ok := found.Shards[want.shard]; !ok || digestOf(got.KS) != want.sum {
+			w.fail("the disk of node %d %s does not have shard %d as it was at %d (it has the shard: %v)", p.number, how, want.shard, end, ok)
+		}
+	}
+}
+
+// outage returns what a loss of power leaves of the disk.
+func (d *drive) outage() *disk.Memory {
+	left := d.p.node.disk.Crash(d.p.w.rng.Uint64())
+	for _, h := range d.files.holes {
+		if b, err := left.ReadFile(h.name); err == nil {
+			clear(b[min(h.from, len(b)):min(h.to, len(b))])
+			left.Write(h.name, b)
+		}
+	}
+	return left
+}
+
+// flip reads the disk with a flipped bit in a segment or a checkpoint. The store must report that, or find the right data. It may take
+// the bit for a torn end only in frames of which no later one says that they were durable.
+func (d *drive) flip(least uint64) {
+	w, image := d.p.w, d.p.node.disk.Copy()
+	names, _ := image.List()
+	names = slices.DeleteFunc(names, func(name string) bool { return !isSegment(name) && !isCheckpoint(name) })
+	name := names[w.rng.IntN(len(names))]
+	b, _ := image.ReadFile(name)
+	if len(b) == 0 {
+		return
+	}
+	at := w.rng.IntN(len(b))
+	b[at] ^= 1 << w.rng.IntN(8)
+	image.Write(name, b)
+	switch found, end, err := load(image); {
+	case errors.Is(err, persist.ErrCorrupt), errors.Is(err, persist.ErrNewer):
+		w.Stats.Flips++
+	case err != nil:
+		w.fail("node %d does not report byte %d of %s as damage: %v", d.p.number, at, name, err)
+	default:
+		d.compare(found, end, least, fmt.Sprintf("with a flipped bit in byte %d of %s", at, name))
+	}
+}

@@ -1,0 +1,236 @@
+package sim
+
+import (
+	"context"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/persist"
+)
+
+// DiskFaults tell how stores work, and what goes wrong with their disks.
+type DiskFaults struct {
+	Policy persist.Policy
+	// Full is the probability in a driveTick that a disk has no room for a while.
+	Full float64
+	// Slow and Fail are those of a sync: it takes slowSync, or it fails and what it was to write never reaches the disk.
+	Slow, Fail float64
+	// Power is that of a crash, that the machine has lost its power. It is for persist.Always.
+	Power float64
+}
+
+// Drives count what stores have met.
+type Drives struct {
+	// Rounds of checkpoints, crashes during one, processes that began with checkpoints, shards that were taken over and brought to the disk.
+	Rounds, Interrupted, Resumed, Secured int
+	// Writes that found no room, syncs that were slow or failed, segments that were written anew after that, losses of power, and log ends that were torn.
+	NoRoom, SlowSyncs, FailedSyncs, Rewritten, Outages, Torn int
+	// Shards that were read from a disk and compared with their digests, and flipped bits that were reported.
+	Digests, Flips int
+}
+
+const (
+	driveTick = 200
+	// segmentBytes and leastLog are so small that there are many segments and checkpoints.
+	segmentBytes, leastLog = 1500, 600
+	// hastens is how often a process crashes at a step of its checkpoints, as a part of how often it does in a faultTick.
+	hastens = 0.03
+	// troubleLimit is how long a store may refuse writes after the last fault of its disk. It tries checkpoints again after ten seconds.
+	troubleLimit = 30e3
+)
+
+// drive does for a process's store what gateway.storage and the store's goroutines do. Its methods may be called on nil, and do nothing then.
+type drive struct {
+	jobs
+	faults    *DiskFaults
+	files     *files
+	stirred   bool
+	tending   bool  // a job runs tend, or is about to
+	due       bool  // a second has passed
+	saving    bool  // checkpoints are being made
+	unsecured []int // shards that were taken over, and are not on the disk yet
+	well      int64 // when last the store took writes, or its disk had a fault
+}
+
+// newDrive returns the drive of a process that starts, and makes the options of its store use that.
+func newDrive(p *process, o *persist.Options) *drive {
+	if p.w.o.Faults.Disk == nil {
+		return nil
+	}
+	d := &drive{jobs: jobs{p: p}, faults: p.w.o.Faults.Disk, well: p.w.now}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.files = newFiles(d)
+	o.FS, o.Driver, o.Policy, o.Segment = d.files, d, d.faults.Policy, segmentBytes
+	o.Outcomes = func() []changelog.Saga { return coordinator.Outcomes(p.sagas) }
+	if p.w.ledger != nil {
+		o.Outlast = func(ctx context.Context) error { return p.marks.Outlast(ctx) }
+	}
+	if names, _ := p.node.disk.List(); slices.ContainsFunc(names, isCheckpoint) {
+		p.w.Stats.Resumed++
+	}
+	return d
+}
+
+// start is called when the store is open.
+func (d *drive) start() {
+	if d == nil {
+		return
+	}
+	p := d.p
+	if p.marks != nil {
+		p.marks.Catalog, p.marks.Poll = d, d.poll
+	}
+	if p.w.o.Copies {
+		p.node.truth = nil
+	}
+	p.node.truth.cut(p.last())
+	p.log.Read(func(r *changelog.Reader, _ []byte, end uint64) {
+		if r.Safe(end); end == p.last() && !p.dead {
+			p.node.truth.note(d)
+		}
+	})
+	p.every(driveTick, d.tick)
+	p.every(1000, func() {
+		d.due = true
+		d.Stir()
+	})
+}
+
+// found makes durable that the node has its first shards.
+func (d *drive) found() {
+	if d != nil {
+		_ = d.p.store.Sync() // no disk fails outside a job
+		d.p.release()
+	}
+}
+
+// job returns a function that runs f as a job.
+func (d *drive) job(f func()) func() {
+	if d == nil {
+		return f
+	}
+	return func() { d.spawn(f) }
+}
+
+// Stir implements persist.Driver.
+func (d *drive) Stir() {
+	if d.stirred = true; !d.tending {
+		d.tending = true
+		d.p.after(0, d.job(d.tend))
+	}
+}
+
+// tend does what the store's goroutine does when it wakes.
+func (d *drive) tend() {
+	for d.stirred && d.ctx.Err() == nil {
+		due := d.due
+		d.stirred, d.due = false, false
+		persist.Tend(d.p.store, due)
+	}
+	d.tending = false
+}
+
+// tick begins checkpoints when they are due, and faults.
+func (d *drive) tick() {
+	p, w := d.p, d.p.w
+	if w.chance(d.faults.Full) {
+		d.files.fill(w.between(50, cutMost))
+	}
+	if d.troubled() {
+		persist.Retry(p.store)
+		p.release()
+	}
+	if !d.troubled() || !p.joined() {
+		d.well = w.now
+	} else if w.now > max(d.well, p.node.pausedUntil)+troubleLimit {
+		w.fail("node %d refuses writes, and its disk has been well for long: %+v", p.number, p.store.Stats())
+	}
+	switch {
+	case d.saving || !p.joined():
+	case p.store.Due(100, leastLog):
+		d.spawn(d.round)
+	case len(d.unsecured) > 0:
+		d.spawn(d.secureSome)
+	}
+	if w.chance(audits) {
+		d.audit()
+	}
+}
+
+// troubled tells whether the store refuses writes.
+func (d *drive) troubled() bool { return d != nil && d.p.store.Full() }
+
+// round makes checkpoints of all shards.
+func (d *drive) round() {
+	p := d.p
+	var all []*shard.Handle
+	for i := range p.shards {
+		all = append(all, d.handle(i))
+	}
+	p.w.trace("node %d begins checkpoints at %d", p.number, p.last())
+	d.saving = true
+	err := p.store.Checkpoint(d.ctx, all, nil)
+	p.w.trace("node %d ends checkpoints at %d: %v", p.number, p.last(), err)
+	if d.saving = false; err == nil {
+		p.w.Stats.Rounds++
+	}
+}
+
+// secure notes that a shard has opened with data that the log does not have.
+func (d *drive) secure(index int) {
+	if d != nil {
+		d.unsecured = append(d.unsecured, index)
+	}
+}
+
+// secureSome makes checkpoints of these.
+func (d *drive) secureSome() {
+	var some []*shard.Handle
+	for _, i := range d.unsecured {
+		some = append(some, d.handle(i))
+	}
+	d.saving = true
+	if persist.Secure(d.ctx, d.p.store, some, nil) == nil {
+		d.p.w.Stats.Secured += len(some)
+		d.unsecured = d.unsecured[len(some):]
+	}
+	d.saving = false
+}
+
+// step is called before a job changes the disk. Time passes, in which the process may crash.
+func (d *drive) step() {
+	if d.running == nil {
+		return
+	}
+	p, w := d.p, d.p.w
+	if d.saving && w.chance(hastens*w.o.Faults.Crash) {
+		w.after(0, func() {
+			if !p.dead && p.node.mayFail() {
+				p.node.crash(w.between(50, downMost))
+			}
+		})
+	}
+	if d.saving && w.chance(audits/10) {
+		d.audit()
+	}
+	d.wait(w.delay())
+}
+
+// crash leaves on the disk what the end of the process does, and returns where its log ends. That must not be before safe.
+func (d *drive) crash(safe uint64) (end uint64) {
+	if d == nil {
+		return safe
+	}
+	n, w := d.p.node, d.p.w
+	if d.saving {
+		w.Stats.Interrupted++
+	}
+	if w.chance(d.faults.Power) {
+		w.trace("node %d loses its power", n.number)
+		w.Stats.Outages++
+		n.disk = d.outage()
+	}
+	return d.examine(n.disk.Copy(), safe, "after its crash")
+}

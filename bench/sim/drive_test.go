@@ -1,0 +1,37 @@
+package sim
+
+import "github.com/troupedb/troupe/shard/persist"
+
+// driveKinds are the worlds whose stores sync and make checkpoints.
+var driveKinds = []worldKind{
+	{"checkpoints", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Torn Digests Flips Revived Forgotten Moved Pauses Cuts Panics",
+		driven(anything, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
+	{"always", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Outages Torn Digests Flips Revived Forgotten Moved",
+		driven(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
+			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
+	{"failing syncs", 6, "Rounds FailedSyncs Rewritten Outages Digests Revived Moved",
+		driven(Faults{Crash: 0.01, Move: 0.02, Lag: 0.2, Slow: 0.02},
+			DiskFaults{Policy: persist.Always, Fail: 0.005, Power: 0.6}, func(*Options) {})},
+	{"lost disks", 6, "Rounds Secured Takeovers NoRoom SlowSyncs Digests Fills Revived Moved",
+		driven(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
+			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Copies, o.Think = true, 600 })},
+	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
+		driven(Faults{Blackout: 0.05, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Double: 0.02},
+			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
+}
+
+// count returns how many seeds of a kind are run. Those with checkpoints take longer, so there are fewer unless more are asked for.
+func (k *worldKind) count() int {
+	if *seeds == few && k.make(0).Faults.Disk != nil {
+		return few / 4
+	}
+	return *seeds
+}
+
+func driven(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {
+	f.Disk = &disks
+	return with(cluster(f), func(o *Options) {
+		o.Whole, o.Disks = true, true
+		change(o)
+	})
+}
