@@ -10,6 +10,14 @@ import (
 	"github.com/troupedb/troupe/shard/persist"
 )
 
+// Machines are the faults of whole worlds with disks.
+type Machines struct {
+	// Blackout is the probability in a faultTick that all machines lose their power.
+	Blackout float64
+	// Disk, if not nil, makes stores sync and make checkpoints, on disks that fail.
+	Disk *DiskFaults
+}
+
 // DiskFaults tell how stores work, and what goes wrong with their disks.
 type DiskFaults struct {
 	Policy persist.Policy

@@ -16,7 +16,7 @@ var driveKinds = []worldKind{
 		driven(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Copies, o.Think = true, 600 })},
 	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
-		driven(Faults{Blackout: 0.05, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Double: 0.02},
+		driven(Faults{Machines: Machines{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Double: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
 

@@ -81,7 +81,7 @@ var worldKinds = append([]worldKind{
 	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
 		with(cluster(anything), func(o *Options) { o.Whole, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
-		Faults{Blackout: 0.1, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Double: 0.02, Skew: 2000},
+		Faults{Machines: Machines{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Double: 0.02, Skew: 2000},
 	), func(o *Options) { o.Whole, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Doubled Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed " +
 		"Downs Ups Fenced Confirms Asks Refused Unknown Failed Groups Expired Crowds Workspaces",

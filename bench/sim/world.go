@@ -25,10 +25,7 @@ type Faults struct {
 	// SetBack makes the clock of a node whose process starts again show what it did at the
 	// start before.
 	SetBack bool
-	// Blackout is the probability in a faultTick that all machines lose their power, in a whole world with disks.
-	Blackout float64
-	// Disk, if not nil, makes stores of a whole world sync and make checkpoints, on disks that fail (drive.go).
-	Disk *DiskFaults
+	Machines
 }
 
 // Options make a World.
