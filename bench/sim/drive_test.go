@@ -4,9 +4,9 @@ import "github.com/troupedb/troupe/shard/persist"
 
 // driveKinds are the worlds whose stores sync and make checkpoints.
 var driveKinds = []worldKind{
-	{"checkpoints", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Torn Digests Flips Revived Forgotten Moved Pauses Cuts Panics",
+	{"checkpoints", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Torn Digests Flips Revived Moved Pauses Cuts Panics",
 		driven(anything, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
-	{"always", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Outages Torn Digests Flips Revived Forgotten Moved",
+	{"always", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Outages Torn Digests Flips Revived Moved",
 		driven(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
 	{"failing syncs", 6, "Rounds FailedSyncs Rewritten Outages Digests Revived Moved",

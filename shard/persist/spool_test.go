@@ -1,6 +1,7 @@
 package persist_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -40,5 +41,27 @@ func TestSpool(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+}
+
+// TestSpoolAfterKill: a sync also covers the files that a killed process has left.
+func TestSpoolAfterKill(t *testing.T) {
+	fs, pieces := disk.NewMemory(), 0
+	open := func(fs disk.FS) *persist.Spool {
+		pieces = 0
+		s, err := persist.OpenSpool(fs, func([]byte) error { pieces++; return nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	killed := open(fs)
+	err := killed.Append([]byte("one"))
+	_, cut := killed.Cut()
+	if err = errors.Join(err, cut, killed.Append([]byte("two")), open(fs).Sync()); err != nil {
+		t.Fatal(err)
+	}
+	if open(fs.Crash(1)); pieces != 2 {
+		t.Errorf("%d pieces of 2 are left", pieces)
 	}
 }
