@@ -183,7 +183,7 @@ func (v *evictor) draw() int {
 		n := int64(0)
 		for _, h := range v.shards {
 			if h.Owner() == 0 {
-				n += 1 + h.Engine.Evictable.Load() // which is old: it may have got some
+				n += 1 + max(h.Engine.Evictable.Load(), 0) // which is old: it may have got some, and lost more than it had
 			}
 			v.upTo = append(v.upTo, n)
 		}
