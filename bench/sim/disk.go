@@ -43,6 +43,7 @@ func (s *storage) open(p *process) {
 		return
 	}
 	log := changelog.New()
+	log.Patch(1) // also of the smallest collections, as here all are
 	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
 	s.drive = newDrive(p, &o)
 	store, found, err := persist.Open(o)
