@@ -81,7 +81,7 @@ func (s *State) Copies() int {
 
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
 // there is none for which fit is true, which may be nil. whole tells that nothing would be lost. Such members come first, then those
-// that do not leave, then those whose own copies have m's log too.
+// that do not leave, then those whose own copies have m's log too, then the next in the ring.
 func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
 	var best []int
 	for _, c := range m.Copies {
@@ -266,7 +266,7 @@ func (s *State) Before(e *Entry, v View) *Entry {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
-	heir := s.heirFirst(m, join, v.fresh)
+	heir := s.heirFirst(m, join, v.fit(s, m))
 	if forget != nil {
 		heir = lastHeir(s, m, v.fresh)
 	}

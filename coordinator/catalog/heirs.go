@@ -27,6 +27,13 @@ func (v *View) sign(m *Member) Sign {
 // fresh tells whether m's process was heard just now.
 func (v *View) fresh(m *Member) bool { return v.sign(m).Ago <= heirWithin }
 
+// fit returns the test of who may take over from m now: a member that was heard just now, unless a better one is silent and not down. That
+// is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
+func (v *View) fit(s *State, m *Member) func(*Member) bool {
+	best, _ := s.Heir(m, nil)
+	return func(by *Member) bool { return v.fresh(by) && slices.Equal(drawbacks(s, m, by), drawbacks(s, m, best)) }
+}
+
 // takeOver returns the entry that lets heir take over from m.
 func (v *View) takeOver(s *State, m, heir *Member, ended bool) *Entry {
 	e := NewTakeOver(m, heir, ended, v.Loads.Keys(s, m.Number), v.At)
@@ -44,7 +51,7 @@ func takeOvers(s *State, v View) (actions []Action) {
 		if m.State != directory.Down || m.Incarnation == 0 {
 			continue
 		}
-		if heir, whole := s.Heir(m, v.fresh); heir != nil && whole {
+		if heir, whole := s.Heir(m, v.fit(s, m)); heir != nil && whole {
 			actions = append(actions, Propose{v.takeOver(s, m, heir, false), fmt.Sprintf("%d takes over from %d, process %d", heir.Number, m.Number, m.Process)})
 		}
 	}

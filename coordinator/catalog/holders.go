@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
@@ -61,16 +62,33 @@ func lacks(s *State, m, by *Member) (count int) {
 
 // drawbacks returns what speaks against by as the heir of m, the gravest first.
 func drawbacks(s *State, m, by *Member) []int {
-	leaves, apart := 0, 0
+	leaves, apart, holders, far := 0, 0, 0, 0
 	if by.Leaving {
 		leaves = 1
 	}
 	for _, c := range m.Copies {
-		if c.Member != 0 && !slices.Contains(by.Copies[:], c) {
+		switch {
+		case c.Member == 0:
+		case slices.Contains(by.Copies[:], c):
+			holders++
+		default:
 			apart++
 		}
 	}
-	return []int{lacks(s, m, by), leaves, apart}
+	if holders == 0 {
+		far = distance(s, m, by)
+	}
+	return []int{lacks(s, m, by), leaves, apart, far}
+}
+
+// distance tells how many members come before by as partners of m. The first one is to have the others as its own partners. If it has not
+// it has dropped them, as they have failed.
+func distance(s *State, m, by *Member) int {
+	members := make([]directory.Member, len(s.members))
+	for i := range s.members {
+		members[i] = s.members[i].Member
+	}
+	return slices.Index(append(placement.Partners(members, m.Number, len(members)), by.Number), by.Number)
 }
 
 // lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too.
