@@ -96,7 +96,7 @@ func TestSourceIsClean(t *testing.T) {
 // enginePackages are pure: no goroutines, no clocks, no global randomness.
 var enginePackages = []string{"shard/engine", "shard/keyspace", "shard/locks", "shard/str", "shard/list", "shard/hash",
 	"shard/set", "shard/zset", "shard/bitmap", "shard/generic", "shard/rdb", "shard/wire", "shard/replica",
-	"coordinator/saga", "coordinator/programs", "coordinator/catalog", "coordinator/placement", "coordinator/migrate"}
+	"coordinator/saga", "coordinator/programs", "coordinator/catalog", "coordinator/placement", "coordinator/migrate", "gateway/partner/takeover"}
 
 var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 

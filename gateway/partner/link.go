@@ -30,7 +30,7 @@ const (
 	frameAnew
 	// frameRecall may come before frameWhere: the partner is back from a rest, and reads the copy that its disk has.
 	frameRecall
-	// frameTail and frameInherit have a share, and so has the frameHas that answers each.
+	// frameTail and frameInherit have a takeover.Share, and so has the frameHas that answers each.
 	frameTail
 	frameInherit
 

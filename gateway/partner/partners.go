@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/partner/takeover"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -212,8 +213,7 @@ func (p *Partners) tidy(d *directory.Directory) {
 		p.done.Go(func() { c.part(d) })
 		m := d.Member(c.of.Member)
 		switch {
-		case slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Log == process && f.Member == d.Self }):
-		case slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Bare && a.In(me.Process) }) && d.Gone(process):
+		case takeover.Needed(d, process):
 		case m != nil && m.Process == process && (m.Copied(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:

@@ -34,6 +34,18 @@ func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position 
 	from.Close()
 }
 
+// Peek returns a shard as End would, but without its data. It is the zero value if End would return none.
+func Peek(r *Replay, n int) Shard {
+	switch s := r.shards[n]; {
+	case s == nil:
+		return Shard{}
+	case s.data != nil:
+		return Shard{Epoch: s.epoch}
+	default:
+		return Shard{Move: s.arrived}
+	}
+}
+
 // Sagas returns records that tell another Replay all that r knows of sagas.
 func Sagas(r *Replay) (records []byte) {
 	for _, o := range r.outcomes {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
@@ -169,6 +170,12 @@ func (s *Standby) Settled(n int, epoch uint64) *keyspace.Keyspace {
 
 // Has returns the epochs of the shards whose copies are exact.
 func (s *Standby) Has() map[int]uint64 { return s.log.Has() }
+
+// Kept tells which data of a shard Take would return.
+func (s *Standby) Kept(n int) directory.Kept {
+	has := replay.Peek(s.log, n)
+	return directory.Kept{Shard: n, Epoch: has.Epoch, Move: has.Move}
+}
 
 // Hand returns the copy of a shard, and goes on without it. KS is nil if it is not there.
 func (s *Standby) Hand(n int) (replay.Shard, error) {

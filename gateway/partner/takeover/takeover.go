@@ -1,0 +1,197 @@
+package takeover
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// Copy is what a node has of another process's log.
+type Copy interface {
+	// Freeze makes the copy take nothing more from its owner; false: the copy has ended.
+	Freeze() bool
+	// With calls f once all that has come is carried out, unless the copy has ended.
+	With(f func(Log))
+	// End ends the copy, and returns what it has come to.
+	End() (*replay.State, error)
+}
+
+// Log is a Copy during With.
+type Log interface {
+	Standby() *standby.Standby
+	// Position tells how far it has the log.
+	Position() uint64
+	// After returns the records after a position, or none if some of them are not kept.
+	After(position uint64) []byte
+	// Append carries out records that begin at Position.
+	Append(records []byte)
+}
+
+// Copies returns a node's copy of a process's log, nil if it has none.
+type Copies func(directory.Process) Copy
+
+// Link leads from the heir to a partner.
+type Link interface {
+	// Ask returns what Answer returns at the partner; false: that has refused, or is silent.
+	Ask(s *Share, inherit bool) (Share, bool)
+	// End ends the link, as the partner's copy cannot be made the same as the heir's.
+	End()
+}
+
+// Links are those of a node, by the processes of its partners.
+type Links map[directory.Process]Link
+
+// Share is a question to a holder, or its answer. Two versions must read it alike.
+type Share struct {
+	Of       directory.Process
+	Epochs   map[int]uint64 // the shards that are taken over, with their new epochs
+	Position uint64         // how far the sender has the log
+	Records  []byte         // the last ones, which the other side lacks
+}
+
+// holder is a partner that has shards which are taken over.
+type holder struct {
+	Link
+	share Share
+}
+
+// Shards returns the shards that this node takes over from a process, with their epochs: those of a holder, or all, if that is 0.
+func Shards(d *directory.Directory, of, holder directory.Process) map[int]uint64 {
+	epochs := map[int]uint64{}
+	for i, a := range d.Assignments {
+		if a.Owner == d.Self && a.Taken == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
+			epochs[i] = a.Epoch
+		}
+	}
+	return epochs
+}
+
+// holders returns the holders of what this node takes over from a process.
+func (links Links) holders(d *directory.Directory, of directory.Process) (all []*holder) {
+	for _, at := range slices.Sorted(maps.Keys(links)) {
+		if epochs := Shards(d, of, at); len(epochs) > 0 {
+			all = append(all, &holder{links[at], Share{Of: of, Epochs: epochs}})
+		}
+	}
+	return all
+}
+
+// EndHolders ends the links to the holders of what this node takes over from a process.
+func (links Links) EndHolders(d *directory.Directory, of directory.Process) {
+	for _, h := range links.holders(d, of) {
+		h.End()
+	}
+}
+
+// Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
+func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (all *replay.State, err error) {
+	missing := lacks(d, c, Shards(d, of, 0))
+	if len(missing) == 0 {
+		share(c, links.holders(d, of))
+		return c.End()
+	}
+	links.EndHolders(d, of)
+	for _, f := range slices.Backward(d.Former) { // it has died before it shared what it took over itself
+		before := copies(f.Process)
+		if f.Log != of || f.Process == of || before == nil {
+			continue
+		}
+		found, rest := missing, lacks(d, before, missing)
+		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
+		if missing = rest; len(found) > 0 {
+			c.With(func(l Log) { err = errors.Join(err, inherit(l.Standby(), before, f.Process, found)) })
+		}
+	}
+	all, failed := c.End()
+	return all, errors.Join(err, failed)
+}
+
+// lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
+func lacks(d *directory.Directory, c Copy, epochs map[int]uint64) map[int]uint64 {
+	rest := maps.Clone(epochs)
+	c.With(func(l Log) {
+		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].IsIn(l.Standby().Kept(n)) })
+	})
+	return rest
+}
+
+// share makes c and the holders' copies the same.
+func share(c Copy, holders []*holder) {
+	has := map[*holder]uint64{}
+	for _, h := range holders {
+		c.With(func(l Log) { h.share.Position = l.Position() })
+		if theirs, ok := h.ask(false); ok {
+			has[h] = theirs.Position
+			c.With(func(l Log) { extend(l, &theirs) })
+		}
+	}
+	for _, h := range holders {
+		if position, ok := has[h]; ok {
+			c.With(func(l Log) { h.share.Position, h.share.Records = l.Position(), l.After(position) })
+			h.ask(true)
+		}
+	}
+}
+
+// ask asks a holder, and ends its link unless it agrees.
+func (h *holder) ask(inherit bool) (answer Share, ok bool) {
+	if answer, ok = h.Ask(&h.share, inherit); !ok {
+		h.End()
+	}
+	return answer, ok
+}
+
+// Answer is a holder's part. dead is its copy of the dead process's log, heir that of the heir's, which the caller may use. With inherits
+// the first becomes a part of the second. false is a refusal.
+func Answer(heir *standby.Standby, dead Copy, s *Share, inherits bool) (answer Share, ok bool) {
+	if dead == nil || !dead.Freeze() {
+		return Share{}, false
+	}
+	dead.With(func(l Log) {
+		if ok = hasAll(l, s.Epochs); ok {
+			extend(l, s)
+			answer = Share{Position: l.Position(), Records: l.After(s.Position)}
+		}
+	})
+	if ok && inherits {
+		ok = answer.Position == s.Position && inherit(heir, dead, s.Of, s.Epochs) == nil
+	}
+	return answer, ok
+}
+
+// inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
+func inherit(into *standby.Standby, dead Copy, of directory.Process, epochs map[int]uint64) error {
+	all, err := dead.End()
+	if err == nil {
+		into.Inherit(all, uint64(of), epochs)
+	}
+	return err
+}
+
+// hasAll tells whether a copy has data of these shards. A holder may not have the directory yet that would tell which it must be.
+func hasAll(l Log, epochs map[int]uint64) bool {
+	for n := range epochs { // the order has no effect
+		if l.Standby().Kept(n) == (directory.Kept{Shard: n}) {
+			return false
+		}
+	}
+	return true
+}
+
+// extend carries out the records of another copy of the log, if they begin where this one ends.
+func extend(l Log, s *Share) {
+	if len(s.Records) > 0 && s.Position-uint64(len(s.Records)) == l.Position() {
+		l.Append(s.Records)
+	}
+}
+
+// Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
+func Needed(d *directory.Directory, of directory.Process) bool {
+	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().Process) }
+	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Log == of && f.Member == d.Self }) ||
+		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
+}
