@@ -52,9 +52,7 @@ type before struct {
 	since time.Time // when this process had the lock or the port, which only one can have
 	// brought: its shards begin with data that it had saved elsewhere than on a Disk.
 	brought bool
-	// Since when this node has led the catalog, and in which term.
-	led  int64
-	term uint64
+	reign   catalog.Reign
 }
 
 // lastEnded returns the incarnation of this member's last process if that has certainly ended, or can have no
@@ -68,10 +66,7 @@ func (c *Cluster) lastEnded() uint64 {
 		return b.ended
 	case alone(&st):
 		return m.Incarnation
-	case b.term != st.Term:
-		b.term, b.led = st.Term, c.now()
-		return 0
-	case c.now()-b.led < catalog.DownAfter:
+	case !b.reign.OutlastsLeases(st.Term, c.now()):
 		return 0
 	}
 	return m.Incarnation
