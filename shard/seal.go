@@ -16,7 +16,7 @@ func Seal(ctx context.Context, most time.Duration, shards []*Handle) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, most, errBusy)
 	defer cancel()
 	for _, h := range shards {
-		h.Tell(Func((*engine.Engine).Seal))
+		h.Tell(Func(engine.ForNode.Seal))
 	}
 	for _, h := range shards {
 		for sealed := false; !sealed; {
@@ -38,6 +38,6 @@ func Seal(ctx context.Context, most time.Duration, shards []*Handle) error {
 // Unseal lets the commands go on that Seal has held back.
 func Unseal(shards []*Handle) {
 	for _, h := range shards {
-		h.Tell(Func((*engine.Engine).Unseal))
+		h.Tell(Func(engine.ForNode.Unseal))
 	}
 }

@@ -10,7 +10,8 @@ import "github.com/troupedb/troupe/shard/locks"
 type assignment struct {
 	closed  bool
 	epoch   uint64
-	sealing bool // the lock on all keys is held or waited for
+	sealing bool   // the lock on all keys is held or waited for
+	sealers Sealer // who wants it so
 	// expelling: the engine is refusing the commands that wait.
 	expelling bool
 }
@@ -43,8 +44,21 @@ func (e *Engine) Open(epoch uint64) {
 
 // Seal begins to hold back commands and sagas, and wounds the sagas under way, so that
 // they undo themselves. See Sealed.
-func (e *Engine) Seal() {
-	if e.sealing {
+func (e *Engine) Seal() { ForMove.Seal(e) }
+
+// Sealer is who seals a shard. A move and an exchange of roles may meet, and neither knows of the other. So the shard stays sealed until
+// both have let go of it.
+type Sealer uint8
+
+// The sealers.
+const (
+	ForMove Sealer = 1 << iota // as Engine.Seal
+	ForNode                    // its node hands it over, or ends
+)
+
+// Seal is Engine.Seal for this sealer.
+func (s Sealer) Seal(e *Engine) {
+	if e.sealers |= s; e.sealing {
 		return
 	}
 	e.sealing = true
@@ -57,8 +71,11 @@ func (e *Engine) Seal() {
 func (e *Engine) Sealed() bool { return e.sealHeld() }
 
 // Unseal lets the commands and sagas go on that a seal has held back.
-func (e *Engine) Unseal() {
-	if e.sealing {
+func (e *Engine) Unseal() { ForMove.Unseal(e) }
+
+// Unseal is Engine.Unseal for this sealer.
+func (s Sealer) Unseal(e *Engine) {
+	if e.sealers &^= s; e.sealing && e.sealers == 0 {
 		e.sealing = false
 		e.locks.Release(sealOwner)
 		e.pump()
@@ -77,7 +94,7 @@ func (e *Engine) Close() {
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
 	e.copies.dismiss() // another node has the shard, and does not know who has read its keys
-	e.Unseal()
+	e.sealers.Unseal(e)
 	e.pump()
 }
 

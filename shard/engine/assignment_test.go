@@ -133,3 +133,18 @@ func TestExpel(t *testing.T) {
 	p.asked(1, "GET a", "$1 1")
 	p.idle()
 }
+
+// A move that is given up does not unseal a shard that is being handed over, nor the other way round.
+func TestTwoSealers(t *testing.T) {
+	for _, order := range [][2]engine.Sealer{{engine.ForMove, engine.ForNode}, {engine.ForNode, engine.ForMove}} {
+		e := newPart(t).Engine
+		order[0].Seal(e)
+		order[1].Seal(e)
+		if order[0].Unseal(e); !e.Sealed() {
+			t.Errorf("%v: the first has ended the seal of the second", order)
+		}
+		if order[1].Unseal(e); e.Sealed() {
+			t.Errorf("%v: sealed after both have let go", order)
+		}
+	}
+}
