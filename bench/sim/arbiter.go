@@ -70,7 +70,7 @@ func (a *arbiter) changed() {
 }
 
 func (a *arbiter) announce() {
-	for _, n := range a.w.nodes[1:] {
+	for _, n := range machines(a.w) {
 		if n.p != nil {
 			a.tell(n.p, a.copyFor(n.number), a.lag())
 		}
@@ -90,7 +90,7 @@ func (a *arbiter) tell(p *process, d *directory.Directory, ms int64) {
 	a.w.after(ms, func() {
 		switch {
 		case p.dead:
-		case a.w.net.cut(0, p.number):
+		case a.w.net.cut(0, p.number), apart(p):
 			a.tell(p, d, a.w.between(20, 200))
 		default:
 			p.run(func() { p.follow(d) })

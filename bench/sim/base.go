@@ -174,6 +174,7 @@ func (l links) arrived(s *stream, b []byte) {
 			p.w.Stats.Fenced++
 			return
 		}
+		checkKnown(s.to, p, parsed)
 		parsed.Now = s.to.clock()
 		if a := s.to.sagas.Order(parsed); a != nil {
 			s.to.carry(p, a)

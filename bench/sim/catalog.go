@@ -21,7 +21,9 @@ type agreement struct {
 	leader  *leader // nil: there is none
 	missed  int64   // since when the voters have not heard of a leader, 0: they have
 	// era counts blackouts: what was proposed before one is lost with it.
-	era int
+	era      int
+	double   *double // nil: no second failure is to come
+	replaced []*node // whose members are on other machines now
 }
 
 // leader is a process that leads.
@@ -30,7 +32,13 @@ type leader struct {
 	arbiter    catalog.Arbiter
 	controller *catalog.Controller
 	loads      catalog.Loads
-	heard      map[catalog.Process]int64
+	heard      map[catalog.Process]beat
+}
+
+// beat is the last heartbeat of a process.
+type beat struct {
+	at    int64
+	level uint32
 }
 
 const (
@@ -43,7 +51,7 @@ const (
 // describe returns what a process says of itself.
 func describe(p *process) catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder()},
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder(), Commands: p.version.commands},
 	}}
 }
 
@@ -53,13 +61,12 @@ func memberID(n directory.Number) string { return fmt.Sprintf("%040x", int(n)) }
 func newAgreement(w *World) *agreement {
 	c := &agreement{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	carryOut := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
-	copies := "1"
-	if w.o.Copies {
-		copies = "2"
-	}
-	carryOut(catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, describe(w.nodes[1].p), w.now, "copies", copies))
+	founding := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, describe(w.nodes[1].p), w.now,
+		"copies", fmt.Sprint(w.o.copiesWanted()), "replace-after", replaceAfter)
+	founding.GetBootstrap().GetMember().Level = w.nodes[1].p.version.level
+	carryOut(founding)
 	for _, n := range w.nodes[2:] {
-		carryOut(catalog.NewJoin(describe(n.p), nil, w.now))
+		carryOut(joinOf(n.p, w.now))
 	}
 	for i := range w.o.Setup.shards {
 		if to := directory.Number(1 + i%w.o.Nodes); to != 1 {
@@ -91,6 +98,9 @@ func (c *agreement) known(p *process, n directory.Number) *catalog.Member {
 
 // propose sends an entry on its way. then, if not nil, is called in the process with each result that comes back.
 func (c *agreement) propose(p *process, e *catalog.Entry, then func(catalog.Result)) {
+	if apart(p) {
+		return
+	}
 	era := c.era
 	arrive := func() {
 		if era != c.era {
@@ -129,6 +139,12 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 		s.Removed++
 	case e.GetRewind() != nil:
 		s.Rewinds++
+	case e.GetRaise() != nil:
+		s.Raises++
+	case e.GetRest().GetOver():
+		s.Unawaited++
+	case e.GetJoin() != nil:
+		succeeded(w, &before, r.Number)
 	case e.GetTakeOver() != nil:
 		s.Takeovers++
 		promoted(w, &before, e)
@@ -139,6 +155,7 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 		}
 	}
 	checkCopies(w)
+	checkLevel(w)
 	w.arbiter.announce()
 	return r
 }
@@ -148,14 +165,14 @@ func (c *agreement) elect(p *process) {
 	c.term++
 	c.w.Stats.Elections++
 	c.w.trace("node %d leads", p.number)
-	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.Process]int64{}}
+	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.Process]beat{}}
 	c.leader.arbiter.BecomeLeader(c.state, c.term, p.node.monotonic())
 	c.missed = 0
 }
 
 // inTouch tells whether a process runs, and is in touch with a quorum.
 func inTouch(p *process) bool {
-	return p != nil && !p.dead && p.w.now >= p.node.pausedUntil && !p.w.net.cut(0, p.number) && !p.w.net.cut(p.number, 0)
+	return p != nil && !p.dead && !apart(p) && p.w.now >= p.node.pausedUntil && !p.w.net.cut(0, p.number) && !p.w.net.cut(p.number, 0)
 }
 
 // tick lets the leader decide, or elects another one.
@@ -177,8 +194,14 @@ func (c *agreement) tick() {
 		c.propose(l.p, e, nil)
 	}
 	for _, a := range l.controller.Decide(c.state, c.view()) {
-		if a, ok := a.(catalog.Propose); ok {
+		switch a := a.(type) {
+		case catalog.Propose:
 			c.propose(l.p, a.Entry, nil)
+		case catalog.Transfer:
+			if to := w.nodes[a.RaftID].p; l.p.restsSince != 0 && inTouch(to) {
+				c.elect(to)
+				return
+			}
 		}
 	}
 }
@@ -192,8 +215,8 @@ func (c *agreement) view() catalog.View {
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
-		at, ok := l.heard[catalog.Process{ID: m.ID, Incarnation: m.Incarnation}]
-		return catalog.Sign{Ago: w.now - at, Level: catalog.Level}, ok
+		last, ok := l.heard[catalog.Process{ID: m.ID, Incarnation: m.Incarnation}]
+		return catalog.Sign{Ago: w.now - last.at, Level: last.level}, ok
 	}
 	return v
 }
@@ -201,11 +224,11 @@ func (c *agreement) view() catalog.View {
 // heartbeat takes one of a process, and answers it.
 func (c *agreement) heartbeat(p *process, seq uint64) {
 	w, l, id := c.w, c.leader, memberID(p.number)
-	if !inTouch(l.p) {
+	if !inTouch(l.p) || l.p.number == p.number && p.node.replaced && l.p != p { // raft never tells a process that its own member leads
 		return
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
-	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = w.now
+	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = beat{w.now, p.version.level}
 	switch says, epoch := l.arbiter.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case says == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
@@ -219,10 +242,8 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 // join is what the leader does for a process that wants to be a member, as cluster.judged does.
 func (c *agreement) join(p *process) {
 	w, n := c.w, p.node
-	e := catalog.NewJoin(describe(p), nil, p.clock())
-	if p.incarnation%2 == 0 && w.now-n.started >= catalog.RestartTime { // others do not know that the last process has ended
-		e.GetJoin().Ended = p.incarnation - 1
-	}
+	e := joinOf(p, p.clock())
+	e.GetJoin().Ended = lastEnded(p)
 	for i := range w.o.Setup.shards {
 		if kept, ok := p.kept[i]; ok {
 			catalog.Keep(e, []directory.Kept{{Shard: i, Epoch: kept.Epoch, Move: kept.Move}})
@@ -236,8 +257,12 @@ func (c *agreement) join(p *process) {
 		c.propose(c.leader.p, first, nil)
 	default:
 		c.propose(p, e, func(r catalog.Result) {
-			if r.Refused == catalog.RewindFirst {
+			switch r.Refused {
+			case catalog.RewindFirst:
 				rewind(p, r.Move)
+			case catalog.OldVersion:
+				w.Stats.TooOld++
+				p.node.crash(w.delay())
 			}
 		})
 	}

@@ -193,7 +193,9 @@ func (o *op) answer(text string, blocked bool) {
 	c.w.trace("answered %s: %v", strip(text), o)
 	switch {
 	case o.undone:
-		c.w.Stats.Failed++
+		if c.w.Stats.Failed++; isError(text, saga.ErrOlder) {
+			c.w.Stats.Older++
+		}
 	case o.unsure:
 		c.w.Stats.Unknown++
 	}

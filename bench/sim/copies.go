@@ -25,7 +25,9 @@ type copied struct {
 	partners []*partner            // in a whole world, as are these:
 	replicas map[*process]*replica // of the logs of others
 	cut      *uint64               // where its log ends for good, nil: nobody has taken that over
-	handed   map[int]*disk.Memory  // by shard: the log of who has handed it over
+	heir     heir
+	lending
+	handed map[int]*disk.Memory // by shard: the log of who has handed it over
 }
 
 // seal ends the writing of a process's log.

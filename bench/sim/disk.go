@@ -99,9 +99,10 @@ func (s *storage) close() {
 	for _, kept := range s.kept {
 		kept.KS.Close()
 	}
+	s.free()
 	for _, r := range s.replicas { // the order has no effect
-		if !r.frozen {
-			r.end(s.p).Close()
+		if !r.ended {
+			r.end().Close()
 		}
 	}
 }
@@ -135,7 +136,7 @@ func (s *storage) settle() {
 		ms = p.w.rng.Int64N(writeMost)
 	}
 	p.after(ms, func() {
-		if s.writes = false; p.deposed && !p.w.o.Whole {
+		if s.writes = false; p.deposed && !p.w.o.Whole || p.node.replaced && !p.w.o.Copies {
 			return
 		}
 		s.log.Pass()
@@ -182,6 +183,9 @@ func (s *storage) has(shard int, assigned *directory.Assignment) bool {
 // revive opens a shard with what an earlier process had, if that is its data; false: it is not.
 func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	p := s.p
+	if assigned.HandedOver() && p.w.o.Whole {
+		return s.takeGift(assigned)
+	}
 	if assigned.HandedOver() {
 		return s.takeHanded(assigned)
 	}
@@ -230,6 +234,10 @@ func (s *storage) commits(t *engine.Task) {
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	switch wrote, known := s.changed[id]; {
 	case o == nil || o.moment == nil || o.attempt != t.Attempt:
+	case !known && promiser(s.p.w, id) != nil: // whoever takes over from this heir commits it too
+		was := promiser(s.p.w, id)
+		o.moment.reads = o.waits
+		o.moment.depends(was, was.promised[id])
 	case wrote || !known:
 		o.moment.reads = !wrote || o.waits // a place in a queue is not in the log
 		o.moment.depends(s.p, s.last())

@@ -26,7 +26,7 @@
 // worlds by a minute, in whole ones also a tenth too fast or too slow. Directories reach each node late. Shards move all the while. The
 // kinds of worlds are in sim_test.go, and each checks that it has met what it is for.
 //
-// One node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
+// Mostly one node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
 // also for a planned stop (rest.go). In other
 // worlds nodes have disks (disk.go: shard/persist, on files in memory). Then any number of them may
 // crash at once, and each comes back with what it has written.
@@ -36,6 +36,13 @@
 // fails and never writes its data. A crash leaves unsynced what was so, and a loss of power tears or takes that (files.go). With copies
 // each crash loses the disk. Not there: the gateway's refusal of writes while the disk is full, copies on disks, faults while a
 // process reads its disk, and a system that drops the data of a failed sync from its cache.
+//
+// Some whole worlds have more (members_test.go):
+//   - Three copies, and a second failure within five seconds, also of the heir or the leader (second.go). Heirs and holders run the product's
+//     package takeover (heir.go).
+//   - A member that is started anew while its old process lives (twin.go).
+//   - Planned stops by the product's catalog and standbys, also while shards move (lend.go). The next process has no disk.
+//   - Processes that say they are of an older version, which lacks commands and levels of the catalog (version.go).
 //
 // # What is checked
 //
@@ -60,7 +67,9 @@
 //
 // In whole worlds, whenever more is safe or the catalog changes: each copy that the catalog counts has all that was ever safe; only
 // such a copy takes over, and from a process without a lease; no shard is given up. Copies get each record once, and are compared
-// with their owners by digests. With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
+// with their owners by digests. Each holder has its shard. A process that
+// another one of its member succeeds has no lease. No node is sent a step that it does not know, and the catalog's level is never above that of a member.
+// With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
 //
 // With checkpoints a copy of a disk is read at each crash, and now and then: as it is, after a loss of power, or with a flipped bit
 // (audit.go). The log ends no earlier than it was safe, and checkpoints and log give each shard the digest that it had at that position.
@@ -73,13 +82,13 @@
 //
 // # Running it
 //
-// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints. For more:
+// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints or in members_test.go. For more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000
 //	go test ./bench/sim -run TestEveryArrow -timeout 1h -worlds 20
 //
-// -seed is the first of them. A single one that fails tells what happens in it with
+// -seed is the first of them, and -on goes on after one has failed. A single one that fails tells what happens in it with
 // -seeds 1 -tell. A seed that has found a defect is kept in testdata/seeds.txt and is
 // always run, also with Options.Plain, by which those of before there were groups go on
 // as they did.

@@ -31,9 +31,13 @@ type pipe struct {
 
 // replica is what a process has of another one's log.
 type replica struct {
+	of, at   *process
 	standby  *standby.Standby
 	position uint64
-	frozen   bool // its owner was taken over
+	tail     []byte     // all records up to there that it has got
+	parts    []*replica // of processes that its owner has taken over, which have become a part of it
+	frozen   bool       // its owner was taken over
+	ended    bool
 }
 
 const (
@@ -64,7 +68,11 @@ func (p *pipe) put(f func()) {
 
 func (p *pipe) deliver() {
 	w := p.from.w
-	if p.to.dead || w.chance(breaks*w.o.Faults.Drop) || p.from.dead && w.rng.Float64() < lostAtCrash {
+	switch {
+	case !p.to.dead && w.chance(breaks*w.o.Faults.Drop):
+		w.Stats.Broken++
+		p.l.broken = true
+	case p.to.dead, p.from.dead && w.rng.Float64() < lostAtCrash:
 		p.l.broken = true
 	}
 	switch {
@@ -108,10 +116,13 @@ func (l *link) open() bool {
 	if l.copy != nil || before != nil && before.frozen {
 		return l.copy == before && !before.frozen
 	}
-	if before != nil {
-		before.end(l.to).Close()
+	if awaits(l.to, l.from) { // the product's link would go on with the copy
+		return false
 	}
-	l.copy = &replica{standby: standby.New(shard.Makers(), nil), position: l.begin}
+	if before != nil {
+		before.end().Close()
+	}
+	l.copy = &replica{of: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.former(l.to.w)), position: l.begin}
 	l.to.replicas[l.from] = l.copy
 	return true
 }
@@ -119,18 +130,23 @@ func (l *link) open() bool {
 // send sends a frame of package standby.
 func (l *link) send(frame []byte) {
 	l.exchange(func(r *replica) func() {
-		if records, end := standby.Records(frame); end != 0 {
-			if begin := end - uint64(len(records)); begin != r.position {
-				l.to.w.fail("node %d has the log of %d up to %d, and gets it from %d", l.to.number, l.from.number, r.position, begin)
-			}
-			r.position = end
-		}
-		if err := r.standby.Frame(frame); err != nil {
-			l.to.w.fail("node %d, copy of %d: %v", l.to.number, l.from.number, err)
-		}
+		r.take(frame)
 		position := r.position
 		return func() { l.acknowledged(position) }
 	})
+}
+
+// take carries out a frame.
+func (r *replica) take(frame []byte) {
+	if records, end := standby.Records(frame); end != 0 {
+		if begin := end - uint64(len(records)); begin != r.position {
+			r.at.w.fail("node %d has the log of %d up to %d, and gets it from %d", r.at.number, r.of.number, r.position, begin)
+		}
+		r.position, r.tail = end, append(r.tail, records...)
+	}
+	if err := r.standby.Frame(frame); err != nil {
+		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.of.number, err)
+	}
 }
 
 // ask asks which shards the partner has, with their epochs, and which are arriving there.
@@ -142,34 +158,14 @@ func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
 }
 
 // end ends the copy that a process has, and returns what it has come to.
-func (r *replica) end(at *process) *replay.State {
-	r.frozen = true
+func (r *replica) end() *replay.State {
+	r.frozen, r.ended = true, true
 	all, err := r.standby.Take()
 	if err != nil || r.standby.Differs.Load() {
-		at.w.fail("a copy at node %d is not what its owner has: %v", at.number, err)
+		r.at.w.fail("a copy at node %d is not what its owner has: %v", r.at.number, err)
 		return &replay.State{}
 	}
 	return all
-}
-
-// inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
-// earlier process of the heir's node has taken it over.
-func inherit(p *process, of directory.Process) *replay.State {
-	was := p.w.arbiter.run[of]
-	r := p.replicas[was]
-	if r == nil || r.frozen {
-		return nil
-	}
-	p.w.trace("node %d has the log of process %d up to %d of %d", p.number, of, r.position, was.last())
-	if was.cut = new(r.position); r.position < was.written {
-		p.w.fail("node %d takes over the log of %d up to %d, which was safe up to %d", p.number, was.number, r.position, was.written)
-	}
-	was.forget(*was.cut)
-	d := p.env.Where.Load()
-	for _, o := range p.partners { // holders are filled anew, which gateway/partner does if it cannot share with them
-		o.broken = o.broken || slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Taken == of && a.In(o.at.Process) })
-	}
-	return r.end(p)
 }
 
 // promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
@@ -183,6 +179,10 @@ func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
 	}
 	if was == nil {
 		return // it has ended before it knew that it was a member
+	}
+	named(w, was, w.arbiter.run[heir.Process])
+	if !was.dead && was.node.replaced {
+		w.Stats.Outlived++
 	}
 	if was.deposed = true; !was.dead && was.lease.Valid(was.node.monotonic()) {
 		w.fail("node %d is taken over, and has a lease", dead.Number)
@@ -203,17 +203,20 @@ func checkCopies(w *World) {
 			}
 		}
 	}
+	checkHolders(w)
 }
 
-// protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail.
+// protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail, or with three copies any two.
 func protected(w *World) bool {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
-		if p == nil || p.incarnation != m.Incarnation || m.Copies[0].Member == 0 ||
+		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Resting || p.gift != nil || !inRing(d, &m) ||
 			slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && (!o.inSync || o.silent()) }) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Bare && a.Taken != 0 })
+	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool {
+		return a.Bare && a.Taken != 0 || a.Lender != 0 || d.Level < catalog.LevelOfWholeMoves && (a.Bare || a.To != 0)
+	})
 }

@@ -120,6 +120,12 @@ func (w *World) strike() {
 	if w.chance(f.Blackout) {
 		blackout(w)
 	}
+	if w.chance(f.Second) {
+		strikeTwice(w)
+	}
+	if w.chance(f.Twin) {
+		replace(w)
+	}
 }
 
 func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }

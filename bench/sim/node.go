@@ -24,6 +24,7 @@ type node struct {
 	p            *process                    // nil while none runs
 	disk         *disk.Memory                // what its processes have written, nil: it has none
 	truth        truth                       // what that must have
+	twin
 }
 
 // process is what runs on a node: a gateway for clients, coordinators, and shards,
@@ -34,16 +35,22 @@ type process struct {
 	number      directory.Number
 	incarnation uint64
 	dead        bool
-	lease       catalog.Lease // by its node's monotonic clock
-	beats       uint64        // heartbeats sent
-	env         *saga.Env
-	sagas       *coordinator.Coordinators
+	standing
+	env   *saga.Env
+	sagas *coordinator.Coordinators
 	eventLoop
 	storage
 	shards    []*shardNode // nil: it was never here
 	streams   []*stream    // by number, nil: none just now
 	moves     []*move      // by shard, of which it is the source
 	suspected []bool       // by number: the node is taken not to answer
+}
+
+// standing is what the catalog's leader hears of a process, and what that has from it.
+type standing struct {
+	version version
+	beats   uint64        // heartbeats sent
+	lease   catalog.Lease // by its node's monotonic clock
 }
 
 // eventLoop is what drives short sagas, and who makes their calls.
@@ -79,6 +86,7 @@ func (n *node) start() {
 		moves:     make([]*move, w.o.Setup.shards),
 		suspected: make([]bool, len(w.nodes)),
 	}
+	p.version = someVersion(n)
 	p.env.Pulse.Clock = func() int64 { return w.now }
 	if w.o.Slices {
 		p.env.Slices = saga.Slices{Most: 1, Slice: 2}
@@ -146,7 +154,7 @@ func (n *node) crash(ms int64) {
 		ms, n.w.calmedAt = min(ms, downMost), 0
 	}
 	n.w.after(ms, func() {
-		if n.p == nil {
+		if n.p == nil && !n.replaced {
 			n.start()
 		}
 	})
@@ -160,7 +168,9 @@ func (n *node) crashOf(p *process) {
 }
 
 func (p *process) close() {
-	p.dead = true
+	if p.dead = true; p.heir.stop != nil {
+		p.heir.stop()
+	}
 	p.storage.close()
 	for _, s := range p.shards {
 		if s != nil {
@@ -251,7 +261,9 @@ func (p *process) joined() bool {
 
 func (p *process) heartbeat() {
 	seq := p.beat()
-	p.w.net.send(p.number, 0, func() { p.w.arbiter.heartbeat(p, seq) })
+	if !apart(p) {
+		p.w.net.send(p.number, 0, func() { p.w.arbiter.heartbeat(p, seq) })
+	}
 }
 
 // beat notes that a heartbeat is about to be sent, and returns its number.
@@ -263,19 +275,30 @@ func (p *process) beat() uint64 {
 
 // follow takes a newer directory, as coordinator.Node does.
 func (p *process) follow(d *directory.Directory) {
+	if p.heir.resume != nil {
+		p.heir.later = append(p.heir.later, d)
+		return
+	}
 	before := p.env.Where.Load()
 	if !p.env.Where.Advance(d) {
 		return
 	}
-	defer p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) })
+	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
 	if !p.joined() {
+		applied()
 		return // it tells of the process before this one
 	}
-	for _, f := range d.Former {
-		if f.Member == p.number && f.Log != 0 {
-			remains(p, f.Log)
-		}
+	if p.w.o.Whole {
+		exchanged(p, before, d)
 	}
+	takeOverAll(p, d, func() {
+		arrange(p, before, d)
+		applied()
+	})
+}
+
+// arrange opens and closes shards and streams as a new directory says.
+func arrange(p *process, before, d *directory.Directory) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
 		case assigned.Owner != p.number:

@@ -36,6 +36,7 @@ type partner struct {
 
 	gates  bool           // output waits for it, as the catalog may count it
 	inSync bool           // the catalog does
+	guest  bool           // it only gets back the shards that it has lent
 	leaves bool           // it is to be dropped
 	has    map[int]uint64 // epochs of the shards that it had when it last had all
 	until  int64          // an answer is awaited so long, 0: none is
@@ -55,6 +56,7 @@ func tendPartners(p *process) {
 	}
 	d := p.env.Where.Load()
 	wanted, ready := placement.Partners(d.Members, p.number, d.Copies-1), true
+	tendGuests(p, wanted)
 	for _, n := range wanted {
 		at, to := directory.Copy{Member: n, Process: d.Member(n).Process}, p.stream(n)
 		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
@@ -65,15 +67,17 @@ func tendPartners(p *process) {
 	}
 	for _, o := range slices.Clone(p.partners) {
 		m := d.Member(o.at.Member)
-		switch unwanted := ready && !slices.Contains(wanted, m.Number); {
+		switch unwanted := ready && !o.guest && !slices.Contains(wanted, m.Number); {
 		case m.Process != o.at.Process: // the catalog has dropped it with its process
 			o.end()
+		case p.gift != nil && p.gift.to == o && p.gift.step >= proposing: // one entry about it at a time
 		case o.leaves || o.silent() || m.State == directory.Down || unwanted:
 			o.leave()
 		default:
 			o.tick()
 		}
 	}
+	tendRest(p)
 }
 
 func newPartner(p *process, at directory.Copy, to *process) *partner {
@@ -121,6 +125,7 @@ func (o *partner) heard(has map[int]uint64, arriving []int) {
 	var all []directory.Kept
 	for i := range d.Assignments {
 		switch s := p.shard(i); {
+		case d.Mine(i) && !o.gets(&d.Assignments[i]), o.guest && !d.Mine(i):
 		case s.engine.Closed() && (d.Mine(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
 			return // it is about to come, and not wholly by the log
 		case s.engine.Closed():
@@ -135,7 +140,10 @@ func (o *partner) heard(has map[int]uint64, arriving []int) {
 			return
 		}
 	}
-	if o.has = has; o.gates {
+	if o.has = has; o.guest {
+		return
+	}
+	if o.gates {
 		o.tell(all)
 		return
 	}
@@ -173,6 +181,9 @@ func (o *partner) tell(all []directory.Kept) {
 			o.until, o.inSync = 0, o.inSync || r.Refused == catalog.Accepted
 		})
 		return
+	}
+	if d := p.env.Where.Load(); d.Copies > 2 && lacking(d, o.at) { // it is a holder until the others have them too
+		c.propose(p, catalog.NewCopyAdd(me, o.process(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
 		return slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && o.has[k.Shard] != k.Epoch })

@@ -29,6 +29,10 @@ const exchangePatience = 500
 
 // rest begins to give back what was lent, or else a planned stop.
 func rest(w *World) {
+	if w.o.Whole {
+		beginRest(w)
+		return
+	}
 	if w.arbiter.exchange != nil || !w.agreed() || w.net.severed() {
 		return
 	}

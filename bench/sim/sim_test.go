@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ var (
 	seeds  = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
 	first  = flag.Uint64("seed", 1, "the first of them")
 	worlds = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
+	goOn   = flag.Bool("on", false, "go on after a seed has failed")
 	tell   = flag.Bool("tell", false, "write down what happens in worlds that fail")
 )
 
@@ -33,7 +35,7 @@ type worldKind struct {
 	make  func(seed uint64) Options
 }
 
-var worldKinds = append([]worldKind{
+var worldKinds = slices.Concat([]worldKind{
 	{"node", 4, "Panics Stalls Groups Expired Crowds", func(seed uint64) Options {
 		o := Options{Nodes: 1, Clients: 3 + int(seed%4), Calls: 10}
 		if seed%2 == 1 {
@@ -88,7 +90,7 @@ var worldKinds = append([]worldKind{
 		cluster(Faults{
 			Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
-}, driveKinds...)
+}, driveKinds, memberKinds)
 
 // with changes the options that make returns.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
@@ -147,7 +149,7 @@ func TestSeeds(t *testing.T) {
 			var all Stats
 			for i := range k.count() {
 				all.add(run(t, k.options(t, *first+uint64(i))))
-				if t.Failed() {
+				if t.Failed() && !*goOn {
 					return
 				}
 			}

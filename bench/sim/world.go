@@ -26,6 +26,17 @@ type Faults struct {
 	// start before.
 	SetBack bool
 	Machines
+	Members
+}
+
+// Members are faults of whole worlds with copies, each as the probability in a faultTick.
+type Members struct {
+	// Second: a node fails, and another one soon after it (second.go). Each shard has three copies then.
+	Second float64
+	// Twin: a member is started anew while its old process lives (twin.go). Also in whole worlds with disks.
+	Twin float64
+	// OldLevel, if not 0, is the catalog.Level of the older version that founds the cluster (version.go).
+	OldLevel uint32
 }
 
 // Options make a World.
@@ -162,6 +173,27 @@ type Stats struct {
 // came late, Skewed are nodes whose clocks are off.
 type Troubles struct {
 	Dropped, Doubled, Slowed, Stalls, Cuts, OneWay, Pauses, Crashes, Restarts, Panics, Late, Skewed int
+	Membership
+}
+
+// Membership counts what befalls the members of whole worlds.
+type Membership struct {
+	// Links to partners that have broken. Second failures, and those of heirs and of the catalog's leaders. Copies that got the end of a log from another
+	// one. Logs that a holder has taken over within its copy of their heir, and by themselves, as the heir had not shared them.
+	Broken, Seconds, Heirs, Leaders, Extended, Held, Unshared int
+	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
+	// lived when the catalog put another one in their place.
+	Twins, Outlasted, Outlived int
+	Changes
+}
+
+// Changes count what planned stops and upgrades meet in whole worlds.
+type Changes struct {
+	// Failures during an exchange of roles, exchanges that were called off after their proposal, copies that began with what their node had handed
+	// over, and rests that were ended without a next process.
+	Mishaps, Recalled, Adopted, Unawaited int
+	// Calls that were refused as a node lacks a command, old processes that were refused, and how often the catalog's level was raised.
+	Older, TooOld, Raises int
 }
 
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
@@ -266,6 +298,8 @@ func (w *World) ended() bool {
 	switch {
 	case w.o.Whole && w.now > w.awakeAt+healLimit && !healed(w):
 		w.fail("not all shards are open and have their copies: %+v", w.arbiter.d)
+	case w.o.Whole && w.now > w.awakeAt+healLimit && !raised(w):
+		w.fail("all nodes are of this version, and the catalog stays at level %d", w.arbiter.d.Level)
 	case w.calmedAt == 0:
 		if w.now > startTime+2*lifetime {
 			w.fail("the nodes do not come to know of each other")
@@ -304,6 +338,9 @@ func (w *World) hindered() bool {
 func (w *World) soothe() {
 	w.calm = true
 	w.net.heal()
+	for _, n := range machines(w)[w.o.Nodes:] {
+		retire(n)
+	}
 	for _, n := range w.nodes[1:] {
 		if w.awakeAt = max(w.awakeAt, w.now, n.pausedUntil); n.p == nil {
 			n.start()
@@ -333,11 +370,11 @@ func (w *World) agreed() bool {
 			return false
 		}
 	}
-	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w))
+	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w) && raised(w))
 }
 
 func (w *World) close() {
-	for _, n := range w.nodes[1:] {
+	for _, n := range machines(w) {
 		if n.p != nil {
 			n.p.close()
 		}

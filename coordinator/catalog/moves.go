@@ -40,9 +40,9 @@ func (s *State) move(i uint32, move uint64) (*shard, Refusal) {
 	return &s.shards[i], Accepted
 }
 
-// levelOfWholeMoves is the first one at which a shard is never Bare by a move. Before, it was if the target's copies had changed
+// LevelOfWholeMoves is the first one at which a shard is never Bare by a move. Before, it was if the target's copies had changed
 // meanwhile: so it was lost if the target died before it had said that they have it.
-const levelOfWholeMoves = 5
+const LevelOfWholeMoves = 5
 
 // moveCommit makes the target the owner of the shard. It has all the data, so it does not matter whether the
 // source is still up.
@@ -56,7 +56,7 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	}
 	to := s.ByNumber(p.To)
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
-	p.Taken, p.Lender, p.Bare = 0, 0, s.level < levelOfWholeMoves && to.copiedAtAll() && to.copied > p.MoveID
+	p.Taken, p.Lender, p.Bare = 0, 0, s.level < LevelOfWholeMoves && to.copiedAtAll() && to.copied > p.MoveID
 	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID

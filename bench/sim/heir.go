@@ -1,0 +1,224 @@
+package sim
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/partner/takeover"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// In whole worlds heirs and holders run the product's package takeover. That waits for the holders' answers, so it runs as a
+// coroutine. Meanwhile the heir serves, may fail, and follows no further directory.
+
+// shareFor is how long an heir waits for a holder's answer.
+const shareFor = 1000
+
+// heir is a process while it takes over from others.
+type heir struct {
+	yield  func(struct{}) bool // waits; false: the process has ended
+	resume func()              // nil: the process takes nothing over just now
+	stop   func()
+	later  []*directory.Directory // that have come meanwhile
+}
+
+// takeOverAll takes over from the processes that a new directory names, and then goes on with then.
+func takeOverAll(p *process, d *directory.Directory, then func()) {
+	h := &p.heir
+	next, stop := iter.Pull(func(yield func(struct{}) bool) {
+		h.yield = yield
+		for _, f := range d.Former {
+			if f.Member == p.number && f.Log != 0 && !p.dead {
+				remains(p, f.Log)
+			}
+		}
+	})
+	h.stop, h.resume = stop, func() {
+		if _, waits := next(); waits {
+			return
+		}
+		later := h.later
+		*h = heir{}
+		then()
+		freeCopies(p)
+		for _, d := range later {
+			p.follow(d)
+		}
+	}
+	h.resume()
+}
+
+// freeCopies frees the copies of processes that have ended, unless the product keeps them.
+func freeCopies(p *process) {
+	d := p.env.Where.Load()
+	for of, was := range p.w.arbiter.run { // the order has no effect
+		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) {
+			r.end().Close()
+		}
+	}
+}
+
+// inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
+// earlier process of the heir's node has taken it over.
+func inherit(p *process, of directory.Process) *replay.State {
+	w, links := p.w, takeover.Links{}
+	r := p.replicas[w.arbiter.run[of]]
+	if r == nil || !r.Freeze() {
+		return nil
+	}
+	for _, o := range p.partners {
+		links[o.at.Process] = holder{o.link}
+	}
+	var used []*replica
+	copies := func(of directory.Process) takeover.Copy {
+		c := p.replicas[w.arbiter.run[of]]
+		if c == nil || c == r || c.ended {
+			return nil
+		}
+		used = append(used, c)
+		return c
+	}
+	all, err := takeover.Take(p.env.Where.Load(), of, r, copies, links)
+	if err != nil {
+		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
+	}
+	if p.dead {
+		all.Close()
+		return nil
+	}
+	w.Stats.Held += len(r.parts)
+	for _, c := range used {
+		if c.ended {
+			w.Stats.Unshared++
+			r.parts = append(r.parts, c)
+		}
+	}
+	if !p.deposed { // else its own heir tells where the logs end
+		r.cut()
+	}
+	return all
+}
+
+// cut notes that the log ends where this copy does, and so do those that the copy has a part of.
+func (r *replica) cut() {
+	was, w := r.of, r.of.w
+	w.trace("node %d has the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
+	if r.position < was.written {
+		w.fail("node %d takes over the log of %d up to %d, which was safe up to %d", r.at.number, was.number, r.position, was.written)
+	}
+	was.cut = new(r.position)
+	was.forget(r.position)
+	for _, part := range r.parts {
+		part.cut()
+	}
+}
+
+// promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
+func promiser(w *World, id changelog.Saga) *process {
+	for n := directory.Process(1); n <= w.arbiter.d.LastProcess; n++ {
+		if p := w.arbiter.run[n]; p != nil && p.cut != nil && p.promised[id] != 0 {
+			return p
+		}
+	}
+	return nil
+}
+
+// Freeze implements takeover.Copy.
+func (r *replica) Freeze() bool {
+	r.frozen = true
+	return !r.ended
+}
+
+// With implements takeover.Copy.
+func (r *replica) With(f func(takeover.Log)) {
+	if !r.ended {
+		f(r)
+	}
+}
+
+// End implements takeover.Copy.
+func (r *replica) End() (*replay.State, error) { return r.end(), nil }
+
+// Standby implements takeover.Log.
+func (r *replica) Standby() *standby.Standby { return r.standby }
+
+// Position implements takeover.Log.
+func (r *replica) Position() uint64 { return r.position }
+
+// After implements takeover.Log.
+func (r *replica) After(position uint64) []byte {
+	if position > r.position || r.position-position > uint64(len(r.tail)) {
+		return nil
+	}
+	return slices.Clone(r.tail[len(r.tail)-int(r.position-position):])
+}
+
+// Append implements takeover.Log.
+func (r *replica) Append(records []byte) {
+	r.at.w.Stats.Extended++
+	r.take(append(standby.RecordsHead(nil, r.position+uint64(len(records))), records...))
+}
+
+// holder is a link as a takeover.Link.
+type holder struct{ l *link }
+
+// Ask implements takeover.Link.
+func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok bool) {
+	p, w, question, waits := h.l.from, h.l.from.w, *s, true
+	if h.l.broken || p.dead {
+		return answer, false
+	}
+	over := func() {
+		if waits {
+			waits = false
+			p.heir.resume()
+		}
+	}
+	h.l.exchange(func(r *replica) func() {
+		a, agrees := takeover.Share{}, false
+		if dead := r.at.replicas[w.arbiter.run[question.Of]]; dead != nil {
+			a, agrees = takeover.Answer(r.standby, dead, &question, inherits)
+			if agrees && inherits {
+				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, question.Of, p.number, dead.position)
+				r.parts = append(r.parts, dead)
+			}
+		}
+		return func() {
+			answer, ok = a, agrees
+			p.run(over)
+		}
+	})
+	p.after(shareFor, over)
+	sharing(w, p)
+	if !p.heir.yield(struct{}{}) {
+		return takeover.Share{}, false
+	}
+	return answer, ok
+}
+
+// End implements takeover.Link.
+func (h holder) End() { h.l.broken = true }
+
+// checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
+// answers for.
+func checkHolders(w *World) {
+	d := &w.arbiter.d
+	for i, a := range d.Assignments {
+		for _, h := range a.Holders {
+			at := w.arbiter.run[h]
+			if at == nil || at.dead {
+				continue
+			}
+			in := func(of directory.Process) bool {
+				r := at.replicas[w.arbiter.run[of]]
+				return r != nil && !r.ended && a.IsIn(r.standby.Kept(i))
+			}
+			if !in(d.Member(a.Owner).Process) && !slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Member == a.Owner && in(f.Process) }) {
+				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
+			}
+		}
+	}
+}

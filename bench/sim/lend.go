@@ -1,0 +1,308 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+// In whole worlds a planned stop has the product's entries and controller, its seals, and its standbys, out of which shards are handed over and
+// which go on with what a node has given away. The steps between these follow gateway/rest.go and partner/give.go. The next process has no disk,
+// so it is filled before it gets its shards back. For the same reason no other node crashes meanwhile: lent shards have no copy.
+
+const (
+	// restPatience is how long a node tries to lend its shards.
+	restPatience = 10000
+	// replaceAfter is for how many seconds a node that rests is waited for: some come later.
+	replaceAfter = "2"
+	// mishaps is how often something befalls one of the two nodes of an exchange, within mishapMost milliseconds.
+	mishaps, mishapMost = 0.2, 150
+)
+
+// lending is a process's part in planned stops.
+type lending struct {
+	restsSince int64                // 0: it is not to end
+	askAt      int64                // when it may propose that again
+	mishap     bool                 // something has befallen an exchange of its own
+	gift       *gift                // nil: no exchange is under way
+	gifts      map[int]replay.Shard // that it was handed, until they open
+	parted     map[int]replay.Shard // what it had of shards that it has handed over
+}
+
+// gift is an exchange of roles, at the process that gives.
+type gift struct {
+	to     *partner
+	shards []directory.Kept
+	lent   bool
+	step   int
+	until  int64  // when the step is given up, or repeated
+	safe   uint64 // the position up to which the log must be safe
+	over   uint64 // the catalog's epoch at which the outcome is certain, 0: not known
+}
+
+// The steps of a gift.
+const (
+	sealing = iota
+	asking
+	agreed
+	proposing
+	recalling // after a refusal
+)
+
+// beginRest tells a node to end.
+func beginRest(w *World) {
+	if n := w.someNode(); n.mayFail() {
+		w.trace("node %d is to rest", n.number)
+		n.p.restsSince = w.now
+	}
+}
+
+// tendRest is the tick of a process's planned stop, and of its exchange.
+func tendRest(p *process) {
+	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
+	own, over := lentBy(d, 0), w.now-p.restsSince > restPatience
+	switch {
+	case p.heir.resume != nil:
+	case p.gift != nil:
+		p.gift.tick(p)
+	case p.restsSince == 0:
+		giveBack(p)
+	case over && !d.Me().Resting:
+		p.restsSince = 0
+	case over || !d.Me().Resting:
+		if w.now >= p.askAt {
+			p.askAt = w.now + askAgain
+			c.propose(p, catalog.NewRest(c.known(p, p.number), over, p.clock()), nil)
+		}
+	case c.leader.p == p && w.o.Nodes > 2:
+	case len(own) > 0:
+		if i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.inSync && d.Member(o.at.Member).Takes() }); i >= 0 {
+			give(p.partners[i], own, true)
+		}
+	case spare(p) && w.calm:
+		p.node.crash(w.delay())
+	case spare(p):
+		p.node.crash(w.between(50, 2*downMost))
+	}
+}
+
+// spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
+func spare(p *process) bool {
+	return p.w.arbiter.d.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *partner) bool {
+		return o.gates && (!o.inSync || o.silent() || !inTouch(o.to) || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
+	})
+}
+
+// lentBy returns the shards that a member has lent to this node; 0: this node's own.
+func lentBy(d *directory.Directory, lender directory.Number) (all []directory.Kept) {
+	for i, a := range d.Assignments {
+		if a.Owner == d.Self && a.Lender == lender {
+			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
+		}
+	}
+	return all
+}
+
+// tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
+func tendGuests(p *process, wanted []directory.Number) {
+	d := p.env.Where.Load()
+	for _, m := range d.Members {
+		at, to := directory.Copy{Member: m.Number, Process: m.Process}, p.stream(m.Number)
+		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
+		switch guest := m.State == directory.Up && len(lentBy(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
+		case i >= 0 && p.partners[i].guest && !guest:
+			p.partners[i].end()
+		case i < 0 && guest && to != nil && to.to.incarnation == m.Incarnation:
+			o := newPartner(p, at, to.to)
+			o.guest, p.partners = true, append(p.partners, o)
+		}
+	}
+}
+
+// gets tells whether a partner is to have a copy of a shard: of one that is lent only the lender is, and a guest of no other.
+func (o *partner) gets(a *directory.Assignment) bool {
+	return a.Lender == o.at.Member || a.Lender == 0 && !o.guest
+}
+
+// giveBack gives shards back to a member that has lent them, once it has copies of them.
+func giveBack(p *process) {
+	d := p.env.Where.Load()
+	for _, o := range p.partners {
+		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
+		if len(lent) > 0 && m.Process == o.at.Process && m.State == directory.Up && (o.inSync || o.guest) && !o.leaves && has(o.has, lent) {
+			give(o, lent, false)
+			return
+		}
+	}
+}
+
+// has tells whether these epochs are those of the shards.
+func has(epochs map[int]uint64, shards []directory.Kept) bool {
+	return !slices.ContainsFunc(shards, func(k directory.Kept) bool { return epochs[k.Shard] != k.Epoch })
+}
+
+// give begins an exchange of roles.
+func give(o *partner, shards []directory.Kept, lent bool) {
+	p, w := o.p, o.p.w
+	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
+	p.gift = &gift{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}
+	p.gift.each(p, engine.ForNode.Seal)
+	if p.mishap || !w.chance(mishaps) {
+		return
+	}
+	p.mishap = true
+	w.after(w.rng.Int64N(mishapMost), func() {
+		switch victim := []*process{p, o.to}[w.rng.IntN(2)]; {
+		case w.calm || p.dead || o.to.dead:
+		case victim == p:
+			w.Stats.Mishaps++
+			knock(p.node, lent && spare(p))
+		default:
+			w.Stats.Mishaps++
+			knock(victim.node, false)
+		}
+	})
+}
+
+// each has the shards do something.
+func (g *gift) each(p *process, f func(*engine.Engine)) {
+	for _, k := range g.shards {
+		s := p.shard(k.Shard)
+		s.take(func() { f(s.engine) })
+	}
+}
+
+// tick does the next step of the exchange.
+func (g *gift) tick(p *process) {
+	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
+	moved := func(k directory.Kept) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
+	unsealed := func(k directory.Kept) bool { return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed() }
+	switch {
+	case slices.ContainsFunc(g.shards, moved), g.over != 0 && d.Epoch >= g.over, g.step < proposing && (w.now > g.until || g.to.leaves):
+		if p.gift = nil; g.step == recalling {
+			w.Stats.Recalled++
+		}
+		g.each(p, engine.ForNode.Unseal)
+	case g.step == sealing && !slices.ContainsFunc(g.shards, unsealed):
+		g.step, g.safe = asking, p.last()
+		p.log.Pass()
+		g.to.ask(func(epochs map[int]uint64, _ []int) {
+			if has(epochs, g.shards) {
+				g.step = agreed
+			}
+		})
+	case g.step == agreed && p.log.Safe() >= g.safe:
+		g.step, g.until = proposing, 0
+		g.tick(p)
+	case g.step == proposing && w.now >= g.until && g.until != 0: // the outcome is unknown, or it was refused
+		g.step = recalling
+		g.to.broken = true
+	case g.step == proposing && g.until == 0:
+		g.until = w.now + askAgain
+		c.propose(p, catalog.NewHandOver(c.known(p, p.number), g.to.process(), g.shards, g.lent), func(r catalog.Result) {
+			switch {
+			case r.Refused == catalog.Accepted:
+				g.over, g.until = r.Epoch, w.now+forever
+			case r.Refused == catalog.StaleEpoch && g.step == proposing && g.over == 0:
+				g.until = 0 // once more
+			}
+		})
+	case g.step == recalling && w.now >= g.until: // after this entry a late one has no effect
+		g.until = w.now + askAgain
+		c.propose(p, catalog.NewCopyDrop(c.known(p, p.number), g.to.process(), false), func(r catalog.Result) {
+			if r.Refused == catalog.Accepted {
+				g.over, g.until = r.Epoch, w.now+forever
+			}
+		})
+	}
+}
+
+// exchanged closes the shards that a process has handed over by a new directory, and keeps their data. It takes those that it was handed out of its copies.
+func exchanged(p *process, before, d *directory.Directory) {
+	for i, a := range d.Assignments {
+		switch {
+		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
+		case a.Taken == d.Me().Process && before.Mine(i):
+			s := p.shard(i)
+			s.engine.Close()
+			if ks := engine.Part(s.engine); ks != nil {
+				keep(&p.parted, i, replay.Shard{Epoch: s.engine.Epoch(), KS: ks})
+			}
+			s.engine.EndExport(false)
+			s.heed()
+		case a.Owner == p.number:
+			if r := p.replicas[p.w.arbiter.run[a.Taken]]; r != nil && !r.ended {
+				got, err := r.standby.Hand(i)
+				if err != nil {
+					p.w.fail("node %d, shard %d: %v", p.number, i, err)
+				}
+				keep(&p.gifts, i, got)
+			}
+		}
+	}
+}
+
+// keep puts a shard's data in the place of what was there.
+func keep(in *map[int]replay.Shard, n int, s replay.Shard) {
+	if *in == nil {
+		*in = map[int]replay.Shard{}
+	}
+	if was := (*in)[n].KS; was != nil {
+		was.Close()
+	}
+	(*in)[n] = s
+}
+
+// former is that of replay.Replay, but does not wait for the directory.
+func (l *lending) former(w *World) func(int, uint64) *keyspace.Keyspace {
+	return func(n int, epoch uint64) *keyspace.Keyspace {
+		was := l.parted[n]
+		if was.KS == nil || was.Epoch != epoch {
+			return nil
+		}
+		w.Stats.Adopted++
+		delete(l.parted, n)
+		return was.KS
+	}
+}
+
+// free frees the data that nobody has taken.
+func (l *lending) free() {
+	for _, all := range []*map[int]replay.Shard{&l.gifts, &l.parted} {
+		for n := range *all { // the order has no effect
+			keep(all, n, replay.Shard{})
+		}
+	}
+}
+
+// awaits tells whether a process has been handed shards by another one, and does not know that yet.
+func awaits(p, from *process) bool {
+	known := p.env.Where.Load().Assignments
+	for i, a := range p.w.arbiter.d.Assignments {
+		if a.HandedOver() && a.Owner == p.number && p.w.arbiter.run[a.Taken] == from && known[i].Epoch < a.Epoch {
+			return true
+		}
+	}
+	return false
+}
+
+// takeGift opens a shard with what was taken out of the copy of the process that has handed it over.
+func (s *shardNode) takeGift(assigned *directory.Assignment) bool {
+	p := s.p
+	got := p.gifts[s.index]
+	if got.KS == nil || got.Epoch != assigned.Epoch-1 {
+		p.w.fail("shard %d is handed over for the epoch %d, and the copy has it under %d", s.index, assigned.Epoch, got.Epoch)
+		return false
+	}
+	if delete(p.gifts, s.index); assigned.Lender != 0 {
+		p.w.Stats.Lent++
+	} else {
+		p.w.Stats.Returned++
+	}
+	s.adopt(assigned, got.KS)
+	return true
+}

@@ -1,0 +1,61 @@
+package sim
+
+import (
+	"flag"
+	"slices"
+)
+
+// memberKinds are whole worlds in which more befalls members than one failure at a time.
+var memberKinds = []worldKind{
+	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Forgotten Moved Groups",
+		three(Faults{Move: 0.05, Lag: 0.2, Slow: 0.02})},
+	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Groups Pauses Cuts Panics", three(anything)},
+	{"twins", 6, "Twins Outlived Outlasted Takeovers Fenced Forgotten Moved Groups", func(seed uint64) Options {
+		o := whole(Faults{Members: Members{Twin: 0.2}, Move: 0.02, Cut: 0.005, Double: 0.02, Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
+		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1
+		if o.Disks { // where a node may fail at any time
+			o.Faults.Twin, o.Think = 0.03, 200
+		}
+		return o
+	}},
+	{"whole rests", 6, "Lent Returned Mishaps Recalled Adopted Unawaited Takeovers Compared Groups", func(seed uint64) Options {
+		f := Faults{Lag: 0.2, Slow: 0.02, Move: 0.2}
+		if seed%2 == 1 {
+			f = anything
+		}
+		f.Rest = 0.3
+		return whole(f)(seed)
+	}},
+	{"versions", 6, "Older Raises Takeovers Lent Moved Groups Workspaces", func(seed uint64) Options {
+		o := whole(Faults{Crash: 0.3, Move: 0.02, Lag: 0.2, Slow: 0.02, Double: 0.02})(seed)
+		if o.Faults.OldLevel = uint32(1 + seed/3%4); o.Faults.OldLevel > 1 {
+			o.Faults.Rest = 0.1
+		}
+		o.Slices = seed%5 == 0
+		return o
+	}},
+}
+
+// whole makes whole worlds with copies.
+func whole(f Faults) func(seed uint64) Options {
+	return with(cluster(f), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })
+}
+
+// three makes whole worlds with three copies, in which two nodes fail.
+func three(f Faults) func(seed uint64) Options {
+	f.Second = 0.3
+	return with(whole(f), func(o *Options) { o.Nodes = 4 + o.Clients%2 })
+}
+
+// memberSeeds is how many seeds of memberKinds run unless -seeds is given. These worlds take longest.
+const memberSeeds = 24
+
+// seeds returns how many worlds of the kind are to run.
+func (k *worldKind) seeds() int {
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "seeds" })
+	if !given && slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name }) {
+		return memberSeeds
+	}
+	return *seeds
+}

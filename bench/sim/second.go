@@ -1,0 +1,138 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
+)
+
+// In worlds with three copies two nodes fail within five seconds: any one, and then its heir, the catalog's leader or any other. Nothing
+// may be lost then. A link that breaks meanwhile is a third failure, which may cost a copy. After that the second node only stands still.
+
+const (
+	secondMost = 5000 // between the two failures
+	// soonMost is how long after a takeover an heir fails that is to fail soon. That is before or after it has heard of it.
+	soonMost = 150
+)
+
+// How the second node is chosen, and when it fails.
+const (
+	anyLater = iota
+	leaderLater
+	heirLater
+	heirSoon    // after the catalog has made it that
+	heirSharing // while it asks a holder
+	targets
+)
+
+// double is a failure that another one is to follow.
+type double struct {
+	first  *process
+	heir   *process // nil: there is none yet
+	target int
+	harm   int // what harmed returned at the first failure
+}
+
+// harmed counts the faults of links.
+func harmed(w *World) int { return w.Stats.Cuts + w.Stats.Broken }
+
+// strikeTwice lets a node fail, and another one after it.
+func strikeTwice(w *World) {
+	c, n := w.arbiter.real, w.someNode()
+	if c.double != nil || w.net.severed() || !n.mayFail() {
+		return
+	}
+	d := &double{first: n.p, target: w.rng.IntN(targets), harm: harmed(w)}
+	c.double = d
+	knock(n, true)
+	ms := int64(secondMost)
+	if d.target <= heirLater {
+		ms = w.rng.Int64N(secondMost)
+	}
+	w.after(ms, d.strike)
+}
+
+// knock makes a node crash, if it may, or stand still.
+func knock(n *node, mayCrash bool) {
+	if w := n.w; mayCrash && w.rng.IntN(4) > 0 {
+		n.crash(w.between(50, downMost))
+	} else {
+		w.Stats.Pauses++
+		n.pause(w.between(50, pauseMost))
+	}
+}
+
+// named tells that the catalog has made a process the heir of another one.
+func named(w *World, was, heir *process) {
+	if d := w.arbiter.real.double; d != nil && d.first == was {
+		if d.heir = heir; d.target == heirSoon {
+			w.after(w.rng.Int64N(soonMost), d.strike)
+		}
+	}
+}
+
+// sharing tells that an heir asks a holder.
+func sharing(w *World, heir *process) {
+	if d := w.arbiter.real.double; d != nil && d.heir == heir && d.target == heirSharing {
+		w.after(w.rng.Int64N(4*fastMost), d.strike)
+	}
+}
+
+// strike is the second failure.
+func (d *double) strike() {
+	w := d.first.w
+	c := w.arbiter.real
+	if c.double != d {
+		return
+	}
+	c.double = nil
+	p := w.someNode().p
+	switch {
+	case d.target == leaderLater:
+		p = c.leader.p
+	case d.target == anyLater:
+	case d.heir != nil:
+		p = d.heir
+	default: // the one that most likely will be
+		p = w.nodes[int(d.first.number)%w.o.Nodes+1].p
+	}
+	if w.calm || p == nil || p.dead || p == d.first {
+		return
+	}
+	if w.Stats.Seconds++; p == d.heir {
+		w.Stats.Heirs++
+	}
+	if p == c.leader.p {
+		w.Stats.Leaders++
+	}
+	w.trace("node %d is the second to fail", p.number)
+	knock(p.node, harmed(w) == d.harm)
+}
+
+// copiesWanted is how many processes are to have each shard's data.
+func (o *Options) copiesWanted() int {
+	switch {
+	case o.Faults.Second > 0:
+		return 3
+	case o.Copies:
+		return 2
+	}
+	return 1
+}
+
+// inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that,
+// after one has come back, an heir may have no holder: see ARCHITECTURE.md.
+func inRing(d *directory.Directory, m *directory.Member) bool {
+	if d.Copies < 3 {
+		return m.Copies[0].Member != 0
+	}
+	wanted := placement.Partners(d.Members, m.Number, d.Copies-1)
+	return m.Copies[d.Copies-1].Member == 0 && len(wanted) == d.Copies-1 &&
+		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) })
+}
+
+// lacking tells whether a partner is not known to have a shard that its owner has taken over.
+func lacking(d *directory.Directory, at directory.Copy) bool {
+	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == d.Self && !a.In(at.Process) })
+}

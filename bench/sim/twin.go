@@ -1,0 +1,98 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// A member is started on another machine while its old process lives, as when a pod is rescheduled. The old one keeps its clients, streams and
+// links. It is cut off from the catalog, stands still, or is well. A disk goes to the new machine, so the old process gets nothing written
+// any more. The new one asks to join all the while, also where the product would first ask the old one whether it runs.
+
+// twinMost is how long an old process lives on at most.
+const twinMost = 10000
+
+// twin is what a node has to do with two processes of one member.
+type twin struct {
+	replaced   bool   // its member is on another machine now
+	apartUntil int64  // so long it has no connection to the catalog
+	beside     uint64 // the incarnation that was started while the one before lived
+	reign      catalog.Reign
+}
+
+// replace starts a member anew, and lets its old process live.
+func replace(w *World) {
+	n, c := w.someNode(), w.arbiter.real
+	if n.p == nil || !n.p.serving() || !n.mayFail() {
+		return
+	}
+	w.Stats.Twins++
+	w.trace("node %d starts on another machine", n.number)
+	old := new(*n)
+	old.p.node, old.replaced, old.sagas = old, true, nil
+	c.replaced = append(c.replaced, old)
+	switch w.rng.IntN(4) {
+	case 0:
+	case 1:
+		old.pause(w.between(50, pauseMost))
+	default:
+		old.apartUntil = w.now + w.between(50, cutMost)
+	}
+	w.after(w.rng.Int64N(twinMost), func() { retire(old) })
+	n.disk, n.twin = n.disk.Copy(), twin{beside: n.incarnations + 1}
+	n.start()
+}
+
+// retire ends an old process, once that loses nothing.
+func retire(n *node) {
+	if p := n.p; p != nil && n.w.o.Copies && !p.deposed && !spare(p) {
+		n.w.after(faultTick, func() { retire(n) })
+		return
+	}
+	n.crash(0)
+}
+
+// machines returns all nodes, and those whose members are elsewhere now while their old processes live.
+func machines(w *World) []*node {
+	c := w.arbiter.real
+	if c == nil || len(c.replaced) == 0 {
+		return w.nodes[1:]
+	}
+	c.replaced = slices.DeleteFunc(c.replaced, func(n *node) bool { return n.p == nil })
+	return slices.Concat(w.nodes[1:], c.replaced)
+}
+
+// apart tells whether a process has no connection to the catalog, though the other one of its member may have.
+func apart(p *process) bool { return p.w.now < p.node.apartUntil }
+
+// lastEnded returns the incarnation of which a process that wants to join says that it has ended, as cluster.lastEnded does; 0: none.
+func lastEnded(p *process) uint64 {
+	n, c := p.node, p.w.arbiter.real
+	switch {
+	case p.w.now-n.started < catalog.RestartTime:
+	case p.incarnation != n.beside:
+		if p.incarnation%2 == 0 { // others do not know that the last process has ended
+			return p.incarnation - 1
+		}
+	case c.leader.p == p && n.reign.OutlastsLeases(c.term, n.monotonic()):
+		p.w.Stats.Outlasted++
+		return c.state.ByNumber(p.number).Incarnation
+	}
+	return 0
+}
+
+// succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
+func succeeded(w *World, before *directory.Directory, n directory.Number) {
+	last := before.Member(n)
+	was := w.arbiter.run[last.Process]
+	if was == nil || was.dead || last.Process == w.arbiter.d.Member(n).Process {
+		return
+	}
+	if was.deposed = true; was.lease.Valid(was.node.monotonic()) {
+		w.fail("node %d has another process, and the old one has a lease", n)
+	}
+	w.Stats.Outlived++
+	was.forget(was.written)
+}
