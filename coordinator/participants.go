@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -35,8 +36,8 @@ func (s *participants) of(p directory.Process) *participant.Participants {
 func (s *participants) each(f func(*participant.Participants)) {
 	f(s.own)
 	if taken := s.taken.Load(); taken != nil {
-		for _, p := range *taken { // the order has no effect
-			f(p)
+		for _, p := range slices.Sorted(maps.Keys(*taken)) { // so that a seed of the simulator repeats
+			f((*taken)[p])
 		}
 	}
 }

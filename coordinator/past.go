@@ -154,8 +154,8 @@ func (p *Past) Revive(n *Coordinators) {
 			}
 			all[directory.Process(id.Of)].Remember(id, now)
 		}
-		for _, own := range all { // the order has no effect
-			own.Wake()
+		for _, of := range slices.Sorted(maps.Keys(all)) {
+			all[of].Wake()
 		}
 		for _, f := range n.env.Where.Load().Former { // others have promised nothing that is still open
 			if f.As != 0 && f.Member == n.env.Where.Load().Self && n.participants.of(f.As) == nil {
