@@ -94,7 +94,7 @@ func (b base) Began(id engine.SagaID, call *saga.Call, tickets []uint64) {
 		for _, t := range tickets {
 			m := b.p.tickets[t]
 			m.group = o
-			o.members = append(o.members, m)
+			o.members, o.began = append(o.members, m), max(o.began, m.began)
 		}
 	}
 	o.attempt = 0

@@ -211,7 +211,7 @@ func (c *agreement) view() catalog.View {
 	w, l := c.w, c.leader
 	v := catalog.View{Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)}}
 	for _, n := range w.nodes[1:] {
-		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: inTouch(n.p)})
+		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: inTouch(n.p), Match: 1})
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {

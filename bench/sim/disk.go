@@ -266,7 +266,7 @@ func (s *storage) forget(end uint64) {
 		w.Stats.Forgotten++
 		w.trace("is forgotten: %v", m.op)
 		if o := m.op; o != nil {
-			if o.replied && !o.unsure {
+			if o.replied && !o.unsure && !(o.undone && p.deposed) { // which may commit what its successor has said no to
 				w.fail("its client has the reply, and it is not on the disk: %v", o)
 			}
 			o.moment = nil

@@ -167,6 +167,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, end func(text string)) 
 		}
 		m := w.happened(o)
 		m.sure = true
+		backdate(s, o)
 		answer(m)
 	}
 	s.take(func() {

@@ -126,6 +126,19 @@ func promiser(w *World, id changelog.Saga) *process {
 	return nil
 }
 
+// backdate is for a call that has just run on a shard. If that was taken over meanwhile, as its process stood still, the call has seen the shard
+// as it was then. So that is its moment, if it had begun by then.
+func backdate(s *shardNode, o *op) {
+	w := s.p.w
+	if !s.p.deposed || o == nil || o.moment == nil {
+		return
+	}
+	at := slices.IndexFunc(w.history, func(m *moment) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })
+	if was := slices.Index(w.history, o.moment); at >= 0 && at < was && o.began <= w.history[at].opened {
+		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at, o.moment)
+	}
+}
+
 // Freeze implements takeover.Copy.
 func (r *replica) Freeze() bool {
 	r.frozen = true

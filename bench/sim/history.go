@@ -25,6 +25,9 @@ type moment struct {
 	wrote bool // a task of its saga has changed something
 	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
 	own   halves
+	// Without op: the epoch under which the shard opens, and when.
+	epoch  uint64
+	opened int64
 }
 
 // happened makes this the moment of o.
@@ -58,8 +61,8 @@ func (w *World) lost(shard int) {
 }
 
 // spoiled notes that a shard has forgotten who watches its keys.
-func (w *World) spoiled(shard int) {
-	w.history = append(w.history, &moment{shard: shard, sure: true})
+func (w *World) spoiled(shard int, epoch uint64) {
+	w.history = append(w.history, &moment{shard: shard, sure: true, epoch: epoch, opened: w.now})
 }
 
 // What clients are told where there is no reply.

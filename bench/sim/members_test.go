@@ -11,10 +11,10 @@ var memberKinds = []worldKind{
 		three(Faults{Move: 0.05, Lag: 0.2, Slow: 0.02})},
 	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Groups Pauses Cuts Panics", three(anything)},
 	{"twins", 6, "Twins Outlived Outlasted Takeovers Fenced Forgotten Moved Groups", func(seed uint64) Options {
-		o := whole(Faults{Members: Members{Twin: 0.2}, Move: 0.02, Cut: 0.005, Double: 0.02, Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
+		o := whole(Faults{Members: Members{Twin: 0.2}, Move: 0.02, Double: 0.02, Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
 		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1
-		if o.Disks { // where a node may fail at any time
-			o.Faults.Twin, o.Think = 0.03, 200
+		if o.Disks { // where a node may fail at any time, and a cut costs no copy
+			o.Faults.Twin, o.Faults.Cut, o.Think = 0.03, 0.005, 200
 		}
 		return o
 	}},
