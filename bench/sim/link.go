@@ -89,6 +89,9 @@ func (p *pipe) deliver() {
 
 // silent tells whether the link is of no use any more.
 func (l *link) silent() bool {
+	if n := l.from.node; n.replaced { // the product does not count its own pause; here that would cost the copy as the node fails
+		l.since = max(l.since, min(n.pausedUntil, n.w.now))
+	}
 	return l.broken || l.to.dead || l.unanswered > 0 && l.from.w.now-l.since > maxSilence
 }
 
