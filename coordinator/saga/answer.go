@@ -160,6 +160,9 @@ func (c *Coordinator) abort() {
 		c.fail(c.failure)
 	}
 	for i := range c.links {
+		if c.phase != aborting { // a participant that this node has taken over has answered at once that all have committed
+			return
+		}
 		l := &c.links[i]
 		if l.waiting {
 			l.waiting = false
