@@ -130,7 +130,7 @@ func promiser(w *World, id changelog.Saga) *process {
 // as it was then. So that is its moment, if it had begun by then.
 func backdate(s *shardNode, o *op) {
 	w := s.p.w
-	if !s.p.deposed || o == nil || o.moment == nil {
+	if !s.p.deposed {
 		return
 	}
 	at := slices.IndexFunc(w.history, func(m *moment) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -89,6 +90,11 @@ func newPartner(p *process, at directory.Copy, to *process) *partner {
 		o.send(append(standby.RecordsHead(nil, end), records...))
 	})
 	o.begin = o.log.From()
+	if p.w.o.Faults.Rest > 0 { // as the product always does; in other worlds that would change the seeds that are kept
+		for _, id := range coordinator.Outcomes(p.sagas) {
+			p.log.Remind(id)
+		}
+	}
 	o.acknowledged = func(position uint64) {
 		if o.gates {
 			o.log.Safe(position)

@@ -181,7 +181,9 @@ func (s *shardNode) carryOut(t *engine.Task) {
 			if t.Result == engine.Ran {
 				s.p.ran(t)
 				w.ran(s.p, t)
-				backdate(s, w.calls[t.Saga])
+				if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.moment != nil && !o.moment.sure {
+					backdate(s, o)
+				}
 			}
 			done(t)
 		}
