@@ -216,6 +216,9 @@ func (o *partner) compare() {
 func (o *partner) leave() {
 	p, c := o.p, o.p.w.arbiter.real
 	if !o.leaves {
+		if o.unanswered > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
+			p.w.Stats.Broken++
+		}
 		o.leaves, o.inSync, o.until = true, false, 0
 	}
 	switch {
