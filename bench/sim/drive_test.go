@@ -1,6 +1,10 @@
 package sim
 
-import "github.com/troupedb/troupe/shard/persist"
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/persist"
+)
 
 // driveKinds are the worlds whose stores sync and make checkpoints.
 var driveKinds = []worldKind{
@@ -20,9 +24,10 @@ var driveKinds = []worldKind{
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
 
-// count returns how many seeds of a kind are run. Those with checkpoints take longer, so there are fewer unless more are asked for.
+// count returns how many seeds of a kind are run. Those with checkpoints, and memberKinds, take longer, so there are fewer unless more are asked for.
 func (k *worldKind) count() int {
-	if *seeds == few && k.make(0).Faults.Disk != nil {
+	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
+	if *seeds == few && (members || k.make(0).Faults.Disk != nil) {
 		return few / 4
 	}
 	return *seeds

@@ -1,10 +1,5 @@
 package sim
 
-import (
-	"flag"
-	"slices"
-)
-
 // memberKinds are whole worlds in which more befalls members than one failure at a time.
 var memberKinds = []worldKind{
 	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Forgotten Moved Groups",
@@ -45,17 +40,4 @@ func whole(f Faults) func(seed uint64) Options {
 func three(f Faults) func(seed uint64) Options {
 	f.Second = 0.3
 	return with(whole(f), func(o *Options) { o.Nodes = 4 + o.Clients%2 })
-}
-
-// memberSeeds is how many seeds of memberKinds run unless -seeds is given. These worlds take longest.
-const memberSeeds = 24
-
-// seeds returns how many worlds of the kind are to run.
-func (k *worldKind) seeds() int {
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "seeds" })
-	if !given && slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name }) {
-		return memberSeeds
-	}
-	return *seeds
 }
