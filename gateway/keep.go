@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -148,6 +149,7 @@ var errNoFolder = errors.New("this node has no folder for them")
 // fails, the node goes on. If shards were lost with other nodes, the file with all of them stays, too.
 func (k *keeper) last(ctx context.Context) (err error) {
 	k.stopSaving()
+	awaitOpen(ctx, k.g)
 	var shards []*shard.Handle
 	for _, h := range k.g.Node.Env.Shards {
 		if h.Owner() == 0 {
@@ -180,6 +182,20 @@ func (k *keeper) last(ctx context.Context) (err error) {
 		k.g.shutdown.tell("Saved %s to %s.", count(int64(k.keys), "key"), filepath.Base(k.file.Path()))
 	}
 	return err
+}
+
+// awaitOpen waits until the shards are open that the catalog has given to this node, as the last of them may have come just
+// now. It gives up after sealFor: one whose data is missing never opens.
+func awaitOpen(ctx context.Context, g *Gateway) {
+	if g.member == nil {
+		return
+	}
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealFor; time.Sleep(time.Millisecond) {
+		d := g.member.Directory()
+		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.Owner() != 0 }) {
+			return
+		}
+	}
 }
 
 // empty tells whether the shards have no keys.
