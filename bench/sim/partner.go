@@ -68,7 +68,7 @@ func tendPartners(p *process) {
 	}
 	for _, o := range slices.Clone(p.partners) {
 		m := d.Member(o.at.Member)
-		switch unwanted := ready && !o.guest && !slices.Contains(wanted, m.Number); {
+		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.Dispensable(d, m, ready); {
 		case m.Process != o.at.Process: // the catalog has dropped it with its process
 			o.end()
 		case p.gift != nil && p.gift.to == o && p.gift.step >= proposing: // one entry about it at a time

@@ -32,6 +32,56 @@ func Partners(members []directory.Member, self directory.Number, count int) (par
 	return partners
 }
 
+// Dispensable tells whether this node is to drop a partner now that Partners does not name any more. ready tells that those whom it
+// names have everything.
+//
+// With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
+// at once. So a partner stays until the ring has such a pair for all who rely on it.
+func Dispensable(d *directory.Directory, partner *directory.Member, ready bool) bool {
+	me := d.Me()
+	switch {
+	case d.Copies <= 1:
+		return true
+	case me == nil || !me.Copied(partner):
+		return ready
+	case !ready:
+		return inTheWay(d, me) == partner.Number
+	}
+	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
+		relies := m.Number == me.Number || m.State == directory.Up && m.Copied(me) && m.Copied(partner)
+		return relies && !paired(d, &m)
+	})
+}
+
+// inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
+func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
+	wanted := Partners(d.Members, m.Number, d.Copies-1)
+	if slices.Contains(m.Copies[:], directory.Copy{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) }) {
+		return 0
+	}
+	for _, c := range m.Copies {
+		if !slices.Contains(wanted, c.Member) {
+			return c.Member
+		}
+	}
+	return 0
+}
+
+// paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
+func paired(d *directory.Directory, m *directory.Member) bool {
+	wanted := Partners(d.Members, m.Number, d.Copies-1)
+	for _, n := range wanted {
+		heir := d.Member(n)
+		holds := func(n directory.Number) bool {
+			return slices.Contains(wanted, n) && m.Copied(d.Member(n)) && heir.Copied(d.Member(n))
+		}
+		if m.Copied(heir) && slices.ContainsFunc(Partners(d.Members, n, d.Copies-1), holds) {
+			return true
+		}
+	}
+	return len(wanted) < 2
+}
+
 // ring returns the members in the order of numbers, but with those of each zone spread evenly over the whole.
 func ring(members []directory.Member) []*directory.Member {
 	zones := map[string]int{}

@@ -175,7 +175,7 @@ func (p *Partners) choose(d *directory.Directory) {
 		m := d.Member(at.Member)
 		stays, known := wanted[at]
 		over := m == nil || m.Process != at.Process || m.State == directory.Down || one.guest && (stays || !known)
-		if over || !known && (ready || d.Copies <= 1) {
+		if over || !known && placement.Dispensable(d, m, ready) {
 			one.cancel()
 		}
 		one.stir()

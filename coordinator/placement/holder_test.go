@@ -1,0 +1,102 @@
+package placement
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// TestHeirsHaveHolders: with three copies, one partner of each member has the other as its own partner, however the members are spread
+// over zones. Else the copies would not outlive two failures in a row.
+func TestHeirsHaveHolders(t *testing.T) {
+	const zones, most = 5, 5 // members in each
+	layouts := 1
+	for range zones {
+		layouts *= most + 1
+	}
+	for layout := range layouts {
+		var members []directory.Member
+		var sizes []int
+		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(most+1) {
+			sizes = append(sizes, rest%(most+1))
+			for range sizes[zone] {
+				members = append(members, directory.Member{Number: directory.Number(len(members) + 1), Zone: fmt.Sprint(zone), Standing: directory.Standing{State: directory.Up}})
+			}
+		}
+		for _, m := range members {
+			p := Partners(members, m.Number, 2)
+			if len(p) == 2 && !slices.Contains(Partners(members, p[0], 2), p[1]) && !slices.Contains(Partners(members, p[1], 2), p[0]) {
+				t.Fatalf("zones of %v: member %d has the partners %v, and neither has the other", sizes, m.Number, p)
+			}
+		}
+	}
+}
+
+// changing is a cluster whose members add and drop copies as their shells do.
+type changing struct{ directory.Directory }
+
+// step makes a member add a partner, or drop one, and tells whether it has.
+func (c *changing) step(self, other directory.Number) bool {
+	c.Self = self
+	me, partner, wanted := c.Me(), c.Member(other), Partners(c.Members, self, c.Copies-1)
+	at := directory.Copy{Member: other, Process: partner.Process}
+	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.Copied(c.Member(n)) })
+	switch free := slices.Index(me.Copies[:], directory.Copy{}); {
+	case slices.Contains(wanted, other) && !me.Copied(partner) && free >= 0:
+		me.Copies[free] = at
+	case !slices.Contains(wanted, other) && me.Copied(partner) && Dispensable(&c.Directory, partner, ready):
+		me.Copies[slices.Index(me.Copies[:], at)] = directory.Copy{}
+	default:
+		return false
+	}
+	return true
+}
+
+// settle makes steps in a random order until there are none, and calls check after each.
+func (c *changing) settle(random *rand.Rand, check func()) {
+	n := len(c.Members)
+	for more := true; more; {
+		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(directory.Number(1+i/n), directory.Number(1+i%n)) })
+		check()
+	}
+}
+
+// hasHolder tells whether one copy of m has a copy at another one.
+func (c *changing) hasHolder(m *directory.Member) bool {
+	return slices.ContainsFunc(c.Members, func(heir directory.Member) bool {
+		return m.Copied(&heir) && slices.ContainsFunc(c.Members, func(holder directory.Member) bool { return m.Copied(&holder) && heir.Copied(&holder) })
+	})
+}
+
+// TestRingTakesMembersIn: while members come into the ring each of the others has an heir with a holder, in whichever order
+// copies are filled. In the end all have their partners and no others, also where the catalog counts no further copy.
+func TestRingTakesMembersIn(t *testing.T) {
+	for seed := range uint64(600) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := changing{directory.Directory{Copies: 3 + int(seed%3)}}
+		n := c.Copies + 1 + random.IntN(4)
+		comes := directory.Number(1 + random.IntN(n))
+		for i := 1; i <= n; i++ {
+			c.Members = append(c.Members, directory.Member{Number: directory.Number(i), Process: directory.Process(i), Standing: directory.Standing{State: directory.Up}})
+		}
+		c.Member(comes).State = directory.Down
+		c.settle(random, func() {})
+		c.Member(comes).State, c.Member(comes).Copies = directory.Up, [directory.MaxCopies - 1]directory.Copy{}
+		c.settle(random, func() {
+			for _, m := range c.Members {
+				if m.Number != comes && !c.hasHolder(&m) {
+					t.Fatalf("seed %d: member %d has the copies %v, and none has a holder", seed, m.Number, m.Copies)
+				}
+			}
+		})
+		for _, m := range c.Members {
+			wanted := Partners(c.Members, m.Number, c.Copies-1)
+			if slices.ContainsFunc(c.Members, func(o directory.Member) bool { return m.Copied(&o) != slices.Contains(wanted, o.Number) }) {
+				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.Copies, wanted)
+			}
+		}
+	}
+}
