@@ -202,7 +202,7 @@ func (a *arbiter) move() {
 	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
-	if a.w.o.Faults.Second > 0 && !hasCopies(&a.d, a.d.Member(to)) {
+	if a.w.o.Faults.Second > 0 && a.d.Member(to).Copies[1].Member == 0 {
 		return // the shard would have fewer copies there, and the second failure could take the last
 	}
 	if a.real != nil {

@@ -214,7 +214,7 @@ func protected(w *World) bool {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
-		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Resting || p.gift != nil || !hasCopies(d, &m) ||
+		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Resting || p.gift != nil || !inRing(d, &m) ||
 			slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && (!o.inSync || o.silent()) }) {
 			return false
 		}

@@ -2,9 +2,9 @@ package sim
 
 // memberKinds are whole worlds in which more befalls members than one failure at a time.
 var memberKinds = []worldKind{
-	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Forgotten Moved Groups",
+	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Moved Groups",
 		three(Faults{Move: 0.05, Lag: 0.2, Slow: 0.02})},
-	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Groups Pauses Cuts Panics", three(anything)},
+	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Pauses Cuts Panics", three(anything)},
 	{"twins", 6, "Twins Outlived Outlasted Takeovers Fenced Forgotten Moved Groups", func(seed uint64) Options {
 		o := whole(Faults{Members: Members{Twin: 0.2}, Move: 0.02, Double: 0.02, Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
 		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1

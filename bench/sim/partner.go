@@ -90,7 +90,7 @@ func newPartner(p *process, at directory.Copy, to *process) *partner {
 		o.send(append(standby.RecordsHead(nil, end), records...))
 	})
 	o.begin = o.log.From()
-	if p.w.o.Faults.Rest > 0 { // as the product always does; in other worlds that would change the seeds that are kept
+	if f := &p.w.o.Faults; f.Rest > 0 || f.Second > 0 { // as the product always does; in other worlds that would change the seeds that are kept
 		for _, id := range coordinator.Outcomes(p.sagas) {
 			p.log.Remind(id)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // In worlds with three copies two nodes fail within five seconds: any one, and then its heir, the catalog's leader or any other. Nothing
@@ -120,9 +121,15 @@ func (o *Options) copiesWanted() int {
 	return 1
 }
 
-// hasCopies tells whether a member has as many copies as there are to be, wherever.
-func hasCopies(d *directory.Directory, m *directory.Member) bool {
-	return m.Copies[max(d.Copies, 2)-2].Member != 0
+// inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
+// after a failure, an heir may have no holder: see ARCHITECTURE.md.
+func inRing(d *directory.Directory, m *directory.Member) bool {
+	if d.Copies < 3 {
+		return m.Copies[0].Member != 0
+	}
+	wanted := placement.Partners(d.Members, m.Number, d.Copies-1)
+	return m.Copies[d.Copies-1].Member == 0 && len(wanted) == d.Copies-1 &&
+		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) })
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
