@@ -2,7 +2,7 @@ package sim
 
 // memberKinds are whole worlds in which more befalls members than one failure at a time.
 var memberKinds = []worldKind{
-	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Moved Groups",
+	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Moved",
 		three(Faults{Move: 0.05, Lag: 0.2, Slow: 0.02})},
 	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Pauses Cuts Panics", three(anything)},
 	{"twins", 6, "Twins Outlived Outlasted Takeovers Fenced Forgotten Moved Groups", func(seed uint64) Options {
