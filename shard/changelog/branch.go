@@ -18,8 +18,10 @@ type Branch struct {
 // recorders are shared by all shards, so that a saga which visits many finds this memory in the processor's cache.
 var recorders = sync.Pool{New: func() any { return keyspace.NewNotes(nil) }}
 
-// Begin attributes the changes from now on to the saga that End names.
+// Begin attributes the changes from now on to the saga that End names. Earlier ones become a record first: as that reads the
+// values of their keys, it would later have what the saga has not committed.
 func (s *Shard) Begin() {
+	s.Done()
 	s.theirs = recorders.Get().(*keyspace.Recorder)
 	keyspace.Reuse(s.theirs, s.ks)
 	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
