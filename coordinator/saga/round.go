@@ -102,8 +102,11 @@ func (r *round) concerns(i int) bool {
 	return slices.ContainsFunc(r.at, func(p stepPlace) bool { return int(p.link) == i })
 }
 
-// sendRun sends a participant its part of the round.
+// sendRun sends a participant its part of the round, unless one before it has answered at once that all have committed.
 func (c *Coordinator) sendRun(i int, vote bool) {
+	if c.phase == committing {
+		return
+	}
 	l := &c.links[i]
 	l.round++
 	l.voted = l.voted || vote
