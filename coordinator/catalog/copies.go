@@ -10,8 +10,8 @@ import (
 
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
 // level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
-// copies at once. Versions from before are of level 0, and know none.
-const Level = 6
+// copies at once. Versions from before are of level 0, and know none. Later levels are named where they count.
+const Level = 7
 
 // LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
 const LevelOfPatches = 6
@@ -167,6 +167,11 @@ func (s *State) copyDrop(e *troupev1.CatalogCopyDrop) Result {
 
 // copiedAtAll tells whether there is a copy of the log of m's process.
 func (m *Member) copiedAtAll() bool { return m.Copies[0].Member != 0 }
+
+// copyCount returns how many copies the log of m's process has.
+func (m *Member) copyCount() int {
+	return slices.Index(append(m.Copies[:], directory.Copy{}), directory.Copy{})
+}
 
 // dropCopies removes the copy that a member has.
 func (m *Member) dropCopies(by directory.Number) {

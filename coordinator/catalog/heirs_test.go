@@ -138,3 +138,19 @@ func TestWantedCopies(t *testing.T) {
 		t.Error("copies that a version does not know")
 	}
 }
+
+// TestBareUntilCovered: a holder may have a shard only in its copy of the dead process, which it keeps while the shard is bare. So that
+// ends by the owner's word that all have it, not when the last copy becomes a holder.
+func TestBareUntilCovered(t *testing.T) {
+	s, apply := founded(t, 1, "a", "b", "c", "d")
+	copied(t, s, apply, "ab ac bc")
+	apply(NewTakeOver(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	copied(t, s, apply, "bd")
+	if a := s.Assignment(0); !a.Bare || !a.In(s.ByID(id("c")).Process) || !a.In(s.ByID(id("d")).Process) {
+		t.Fatalf("c and d are to be holders: %+v", a)
+	}
+	apply(NewCovered(s.ByID(id("b")), []directory.Kept{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
+	if a := s.Assignment(0); a.Bare || a.Holders != (holders{}) {
+		t.Errorf("all have it: %+v", a)
+	}
+}

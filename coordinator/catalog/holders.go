@@ -13,6 +13,10 @@ import (
 // LevelOfHolders is the first one at which shards have holders.
 const LevelOfHolders = 4
 
+// levelOfKeptHolders is the first one at which a shard stays Bare when its last copy becomes a holder. An earlier holder may have it only in its
+// copy of the dead process, and frees that once the shard is not Bare. So only the owner can end that, by a NewCovered.
+const levelOfKeptHolders = 7
+
 type holders = [directory.MaxCopies - 1]directory.Process
 
 // shared returns the holders of a shard that heir takes over.
@@ -31,7 +35,7 @@ func hold(s *State, owner *Member, by directory.Process, has map[int]bool) (news
 		p := &s.shards[i]
 		if free := slices.Index(p.Holders[:], 0); s.level >= LevelOfHolders && !p.In(by) && free >= 0 {
 			p.Holders[free], news = by, true
-			p.Bare = slices.ContainsFunc(owner.Copies[:], func(c directory.Copy) bool { return c.Member != 0 && !p.In(c.Process) })
+			p.Bare = s.level >= levelOfKeptHolders || slices.ContainsFunc(owner.Copies[:], func(c directory.Copy) bool { return c.Member != 0 && !p.In(c.Process) })
 		}
 	}
 	return news
@@ -84,11 +88,16 @@ func drawbacks(s *State, m, by *Member) []int {
 // distance tells how many members come before by as partners of m. The first one is to have the others as its own partners. If it has not
 // it has dropped them, as they have failed.
 func distance(s *State, m, by *Member) int {
+	return slices.Index(append(placement.Partners(listed(s), m.Number, len(s.members)), by.Number), by.Number)
+}
+
+// listed returns the members as a directory has them.
+func listed(s *State) []directory.Member {
 	members := make([]directory.Member, len(s.members))
 	for i := range s.members {
 		members[i] = s.members[i].Member
 	}
-	return slices.Index(append(placement.Partners(members, m.Number, len(members)), by.Number), by.Number)
+	return members
 }
 
 // lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too.
