@@ -202,8 +202,8 @@ func (a *arbiter) move() {
 	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
-	if a.w.o.Faults.Second > 0 && a.d.Member(to).Copies[1].Member == 0 {
-		return // the shard would have fewer copies there, and the second failure could take the last
+	if a.w.o.Faults.Second > 0 && catalog.LessSafe(a.real.state, a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
+		return // as in the product; in other worlds no node fails before all have their copies
 	}
 	if a.real != nil {
 		a.real.commit(catalog.NewMoveBegin(i, assigned.Epoch, memberID(to)))

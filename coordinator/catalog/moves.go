@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -72,4 +73,10 @@ func (s *State) moveAbort(e *troupev1.CatalogMoveAbort) Result {
 	}
 	p.To, p.MoveID = 0, 0
 	return changed()
+}
+
+// LessSafe tells whether a shard of from would have fewer copies at to, which does not have all of its own yet.
+func LessSafe(s *State, from, to *Member) bool {
+	wanted := len(placement.Partners(listed(s), to.Number, s.Copies()-1))
+	return to.copyCount() < min(from.copyCount(), wanted)
 }

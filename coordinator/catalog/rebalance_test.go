@@ -144,3 +144,25 @@ func TestMovesForCommands(t *testing.T) {
 	r.work(1, 1, 50, 50)
 	r.quiet(0, 2*loadTime)
 }
+
+// A shard has the copies of its owner. So it does not move to a member that is still waiting for its own, unless they do not come.
+func TestMovesWaitForCopies(t *testing.T) {
+	const move = "move shard 0 of epoch 1 from 1 to 2: evacuate"
+	for _, come := range []bool{true, false} {
+		s, apply := founded(t, 1, "a", "b", "c")
+		copied(t, s, apply, "ab")
+		apply(NewLeaving(id("a"), 1))
+		control, now := NewController(0), int64(CopiesPatience-1)
+		if got := decided(s, control.begins(s, View{Now: now})); got != "" {
+			t.Fatal("b has no copy:", got)
+		}
+		if come {
+			copied(t, s, apply, "bc")
+		} else {
+			now++
+		}
+		if got := decided(s, control.begins(s, View{Now: now})); got != move {
+			t.Errorf("its copy comes: %v; %q, want %q", come, got, move)
+		}
+	}
+}

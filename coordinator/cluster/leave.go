@@ -222,25 +222,37 @@ func (c *Cluster) Forget(ctx context.Context, n directory.Number) error {
 	}
 }
 
-// Move begins to move a shard.
+// errLessSafe refuses a move: see catalog.LessSafe.
+var errLessSafe = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
+
+// Move begins to move a shard. It waits a few seconds for the copies of a member that has just come.
 func (c *Cluster) Move(ctx context.Context, shard int, to directory.Number) error {
 	id, err := c.memberID(to)
 	if err != nil {
 		return err
 	}
-	var epoch uint64
-	c.store.with(func(s *catalog.State) {
-		if shard >= 0 && shard < s.Shards() {
-			epoch = s.Assignment(shard).Epoch
-		} else {
-			err = catalog.UnknownShard
+	for end := time.Now().Add(catalog.CopiesPatience * time.Millisecond); ; time.Sleep(waitEvery) {
+		var e *catalog.Entry
+		c.store.with(func(s *catalog.State) { e, err = newMove(s, shard, id) })
+		if err == nil {
+			_, err = c.Propose(ctx, e)
 		}
-	})
-	if err != nil {
-		return err
+		if !errors.Is(err, errLessSafe) || ctx.Err() != nil || time.Now().After(end) {
+			return err
+		}
 	}
-	_, err = c.Propose(ctx, catalog.NewMoveBegin(shard, epoch, id))
-	return err
+}
+
+// newMove returns the entry that begins to move a shard to the member with this identity.
+func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
+	if shard < 0 || shard >= s.Shards() {
+		return nil, catalog.UnknownShard
+	}
+	a := s.Assignment(shard)
+	if to := s.ByID(id); to != nil && to.Takes() && a.To == 0 && catalog.LessSafe(s, s.ByNumber(a.Owner), to) {
+		return nil, errLessSafe
+	}
+	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
 }
 
 // EndMove commits or aborts a move, and tells whether the catalog has it so.
