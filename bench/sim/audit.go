@@ -155,7 +155,17 @@ func (d *drive) flip(least uint64) {
 		w.Stats.Flips++
 	case err != nil:
 		w.fail("node %d does not report byte %d of %s as damage: %v", d.p.number, at, name, err)
+	case d.left(found, end):
+		found.Close()
 	default:
 		d.compare(found, end, least, fmt.Sprintf("with a flipped bit in byte %d of %s", at, name))
 	}
+}
+
+// left tells whether the flipped bit has cut off the record which says that a shard has left. The store removes a shard's checkpoint after that record.
+func (d *drive) left(found *persist.Restored, end uint64) bool {
+	return found.Cut > 0 && slices.ContainsFunc(d.p.node.truth, func(was digest) bool {
+		_, has := found.Shards[was.shard]
+		return was.position == end && !has && d.p.shard(was.shard).engine.Closed()
+	})
 }

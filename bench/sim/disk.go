@@ -259,7 +259,7 @@ func (s *storage) forget(end uint64) {
 	p, w := s.p, s.p.w
 	kept := w.history[:0:0]
 	for _, m := range w.history {
-		if m.at != p || m.after <= end || m.reads && m.op.replied {
+		if m.at != p || m.after <= end || m.reads && m.op.replied && !m.op.undone {
 			kept = append(kept, m)
 			continue
 		}

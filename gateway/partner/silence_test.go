@@ -1,6 +1,10 @@
 package partner
 
-import "testing"
+import (
+	"errors"
+	"net"
+	"testing"
+)
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
 func TestSilence(t *testing.T) {
@@ -26,5 +30,21 @@ func TestSilence(t *testing.T) {
 	}
 	if got := dropped(false); got != maxBusySilence+1 {
 		t.Errorf("not suspected: after %d ticks", got)
+	}
+}
+
+// What waits for a partner that reads nothing is bounded: then the link ends. Whoever sends records never waits for it.
+func TestUnsentIsBounded(t *testing.T) {
+	ours, theirs := net.Pipe()
+	defer theirs.Close()
+	l, frame := newLink(ours), make([]byte, 1<<20)
+	for sent := 0; l.why() == nil; sent += len(frame) {
+		if sent > maxUnsent+len(frame) {
+			t.Fatalf("%d bytes wait", sent)
+		}
+		l.Add(frame)
+	}
+	if !errors.Is(l.why(), errSlow) || l.waiting != nil {
+		t.Errorf("the link has ended by %v, and keeps %d buffers", l.why(), len(l.waiting))
 	}
 }
