@@ -284,7 +284,8 @@ func (l *link) silent(suspected bool) {
 		l.silence, l.slow, l.slowFor = 0, most, slowFor // if it answers after all it is given more time
 		select {
 		case l.quiet <- struct{}{}:
-		default:
+		default: // nobody has listened since the last time, as Send waits for the partner
+			l.failed(errSilent)
 		}
 	}
 }
@@ -365,7 +366,7 @@ func (l *link) why() error {
 	return l.err
 }
 
-// ask sends a frame and returns the answer. If ctx ends first the link is of no use any more.
+// ask sends a frame and returns the answer. If ctx ends first, or a partner that output waits for is silent, the link is of no use any more.
 func (l *link) ask(ctx context.Context, frame ...byte) ([]byte, error) {
 	l.asking.Lock()
 	defer l.asking.Unlock()
@@ -376,6 +377,9 @@ func (l *link) ask(ctx context.Context, frame ...byte) ([]byte, error) {
 	case <-ctx.Done():
 		l.fail(context.Cause(ctx))
 		return nil, context.Cause(ctx)
+	case <-l.quiet:
+		l.fail(errSilent)
+		return nil, errSilent
 	case <-l.over:
 		return nil, l.why()
 	}

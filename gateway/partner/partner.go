@@ -121,7 +121,7 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 	for {
 		again, err := o.keep(ctx, l)
 		synced = synced || again
-		if ctx.Err() != nil || !errors.Is(err, errSilent) {
+		if ctx.Err() != nil || !errors.Is(err, errSilent) || l.why() != nil {
 			o.state.Store(dialling)
 			o.had.Store(l.has())
 			o.link.Store(nil)

@@ -3,7 +3,10 @@ package partner
 import (
 	"errors"
 	"net"
+	"slices"
 	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
 )
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
@@ -47,4 +50,40 @@ func TestUnsentIsBounded(t *testing.T) {
 	if !errors.Is(l.why(), errSlow) || l.waiting != nil {
 		t.Errorf("the link has ended by %v, and keeps %d buffers", l.why(), len(l.waiting))
 	}
+}
+
+// A link may end for silence, as when a partner takes too long to agree to an exchange of roles. Then there is another one.
+func TestLinkThatEndsForSilence(t *testing.T) {
+	p := newPair(t, 0)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load().fail(errSilent)
+	p.until("it is in sync by another link", func() bool { return p.links.Load() > 1 && p.synced() })
+}
+
+// A partner that falls silent while it is asked, or given a shard, is dropped as at any other time.
+func TestSilenceDuringAQuestion(t *testing.T) {
+	p := newPair(t, 0)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.settle()
+	p.mute.Store(true)
+	defer p.mute.Store(false)
+	d := *p.where.Load()
+	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
+	d.Assignments[0].Bare = true
+	p.where.Advance(&d)
+	p.owner.Follow(&d)
+	l := p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load()
+	p.until("it is asked", func() bool {
+		idle := l.asking.TryLock()
+		if idle {
+			l.asking.Unlock()
+		}
+		return !idle
+	})
+	p.until("it is dropped", func() bool {
+		p.owner.Tick()
+		return !p.synced()
+	})
 }
