@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -71,6 +74,58 @@ func TestCopiesCountAsMemory(t *testing.T) {
 	eventually(t, "each key counts as a copy", func() bool { return all() >= keys*size })
 	expect(t, clients[0], "OK", "FLUSHALL")
 	eventually(t, "none does", func() bool { return all() < keys*size/10 })
+}
+
+// TestCopiesNeedRoom: a copy is made only where it fits, and given up once it has outgrown that. Its owner goes on.
+func TestCopiesNeedRoom(t *testing.T) {
+	nodes, clients := members(t, 3)
+	const mb = 1 << 20
+	c, d := clients[0], nodes[0].Node.Env.Where.Load()
+	eventually(t, "the shards are spread", func() bool {
+		var owned [4]int
+		d = nodes[0].Node.Env.Where.Load()
+		for _, a := range d.Assignments {
+			owned[a.Owner]++
+		}
+		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
+	})
+	next := placement.Partners(d.Members, d.Self, 1)[0]
+	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Where.Load().Self == next })].Node.Env.Memory
+	key := func(of directory.Number, i int) string {
+		for tag := 0; ; tag++ {
+			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Owner == of {
+				return k
+			}
+		}
+	}
+	write := func(of directory.Number, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
+	copied := func(n directory.Number) bool { return nodes[0].Node.Env.Where.Load().Member(n).Copies[0].Member != 0 }
+	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
+	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
+	for i := range 100 {
+		write(d.Self, i)
+		write(next, i)
+	}
+	expect(t, c, "OK", "CONFIG", "SET", "copies", 2)
+	eventually(t, "the partner's own copy is made", func() bool { return copied(next) })
+	if copied(d.Self) || partner.Copies() > mb {
+		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Copies())
+	}
+	keys := 100
+	for ; keys > 10; keys-- {
+		expect(t, c, "1", "DEL", key(d.Self, keys-1))
+	}
+	eventually(t, "it is made where there is room", func() bool { return copied(d.Self) })
+	eventually(t, "it is given up", func() bool {
+		if keys < 140 {
+			write(d.Self, keys)
+			keys++
+		}
+		return !copied(d.Self)
+	})
+	eventually(t, "it is freed", func() bool { return partner.Copies() < mb })
+	write(d.Self, 0)
+	write(next, 0)
 }
 
 // TestCopies: after any load each node's partner has its shards exactly.

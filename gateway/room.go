@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"math"
 	"sync"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -38,7 +39,7 @@ func (r *room) tell(g *Gateway, again bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, d := g.Node.Env.Memory, g.Node.Env.Where.Load()
-	full := m.Over() && (m.Barren() || g.Node.Env.Config.Load().Policy == keyspace.NoEviction)
+	full := m.Over() && !evicts(g)
 	if full == r.full && (!full || !again) || d.Mixed { // a node of an older version does not know the topic
 		return
 	}
@@ -51,5 +52,22 @@ func (r *room) tell(g *Gateway, again bool) {
 		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != directory.Down {
 			g.streams.Tell(n, topicRoom, content)
 		}
+	}
+}
+
+// evicts tells whether the node can make room.
+func evicts(g *Gateway) bool {
+	return !g.Node.Env.Memory.Barren() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
+}
+
+// spare returns for how many more bytes of copies the node has room. One that evicts gives its own keys for them.
+func spare(g *Gateway) int64 {
+	switch m := g.Node.Env.Memory; {
+	case m.Limit() == 0:
+		return math.MaxInt64
+	case evicts(g):
+		return m.Limit() - m.Copies()
+	default:
+		return m.Limit() - m.Used()
 	}
 }

@@ -16,6 +16,9 @@ const Level = 7
 // LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
 const LevelOfPatches = 6
 
+// LevelOfRoom is the first one at which partners are asked whether they have room for a copy.
+const LevelOfRoom = 7
+
 // levelOfWitnesses is the first one at which a member can be a witness.
 const levelOfWitnesses = 3
 

@@ -180,7 +180,8 @@ func heldOnce(c *Cluster) *Finding {
 	}
 	return &Finding{
 		Name: "held_once", Level: Warn, Say: fmt.Sprintf("%s held only once.", are(short, "shard")),
-		Why: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done.",
+		Why: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done. " +
+			"A copy is made only where it fits into maxmemory: if this lasts, raise that, or add a node.",
 	}
 }
 

@@ -220,6 +220,11 @@ func (c *copied) frame(b []byte) error {
 		case frameTail, frameInherit:
 			c.tell(heir{c.p}.answer(c, b[0], b[1:]))
 			return nil
+		case frameRoom:
+			c.tell(binary.LittleEndian.AppendUint64(nil, uint64(c.p.o.Spare())))
+			return nil
+		case frameFree:
+			return errFull
 		case frameRecall:
 			keeper{c.p}.open(c, true)
 			return nil
@@ -248,7 +253,7 @@ func (c *copied) frame(b []byte) error {
 
 // ended implements taker. The copy stays.
 func (c *copied) ended(error) {
-	if err := c.failed.Load(); err != nil {
+	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
 		c.p.o.Logger.Error("the copy of another node's shards is of no use: that node fills it anew", "member", c.of.Member, "error", *err)
 	}
 	now := time.Now()

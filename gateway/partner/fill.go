@@ -33,8 +33,8 @@ func (o *partner) fill(ctx context.Context, l *link) (has, error) {
 		if len(missing) == 0 && !wait {
 			return h, nil
 		}
-		if len(missing) > 0 && !o.p.o.Room(o.at.Member) {
-			return h, errFull
+		if err := fits(ctx, o, l, missing, true); err != nil {
+			return h, err
 		}
 		if err := o.copyAll(ctx, l, missing); err != nil {
 			return h, err
@@ -93,6 +93,9 @@ func (o *partner) copyAll(ctx context.Context, l *link, shards []*shard.Handle) 
 	defer o.filling.Store(nil)
 	st := fillState{began: time.Now()}
 	for i, s := range shards {
+		if err := fits(ctx, o, l, shards[i:i+1], false); err != nil { // others may have taken the room
+			return err
+		}
 		st.shard, st.left = s.Index, 0
 		for _, s := range shards[i:] {
 			st.left += s.Engine.Keys.Load()

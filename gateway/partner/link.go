@@ -33,6 +33,9 @@ const (
 	// frameTail and frameInherit have a takeover.Share, and so has the frameHas that answers each.
 	frameTail
 	frameInherit
+	// frameRoom asks for how many more bytes the partner has room; the frameHas that answers has 8. frameFree makes it free the copy.
+	frameRoom
+	frameFree
 
 	ackBytes = lengthBytes + 1 + 16
 	// maxAnswer bounds frames from the partner.
@@ -50,7 +53,6 @@ const (
 
 var (
 	errSlow   = errors.New("the partner is too slow")
-	errFull   = errors.New("the partner has no room for copies: it has maxmemory in use")
 	errSilent = errors.New("the partner does not answer")
 	errClosed = errors.New("the link was closed")
 	errFrame  = errors.New("the partner has sent a malformed frame")

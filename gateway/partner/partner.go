@@ -29,6 +29,7 @@ type partner struct {
 	has     atomic.Pointer[has]       // what it has, once it is in sync
 	had     atomic.Uint64             // up to where it had the log when its last link ended, 0: there was none
 	filling atomic.Pointer[fillState] // nil: no shard is being copied
+	cramped bool                      // the log has said that it has no room
 }
 
 // States of a partner.
@@ -120,7 +121,9 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 	}
 	for {
 		again, err := o.keep(ctx, l)
-		synced = synced || again
+		if synced = synced || again; errors.Is(err, errFull) {
+			free(ctx, o, l)
+		}
 		if ctx.Err() != nil || !errors.Is(err, errSilent) || l.why() != nil {
 			o.state.Store(dialling)
 			o.had.Store(l.has())
@@ -166,6 +169,7 @@ func (o *partner) keep(ctx context.Context, l *link) (added bool, err error) {
 	added, err = o.join(ctx, l)
 	if err == nil {
 		o.state.Store(inSync)
+		o.cramped = false
 		o.p.o.Logger.Info("a partner has a copy of this node's shards", "partner", o.member.Name, "took", time.Since(began).Round(time.Millisecond))
 		o.p.choose(o.p.o.Where.Load()) // others may not be needed any more
 		err = o.follow(ctx, l)
@@ -237,7 +241,7 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 	defer forget.Stop()
 	compare := time.NewTicker(compareEvery)
 	defer compare.Stop()
-	slot := rand.IntN(directory.SlotCount)
+	slot, grown := rand.IntN(directory.SlotCount), growth(0)
 	if err := o.giveBack(ctx, l); err != nil {
 		return err
 	}
@@ -259,11 +263,15 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 				return l.why()
 			}
 		case <-compare.C:
+			if grown.outgrown(o) {
+				return errFull
+			}
 			if d := o.p.o.Where.Load(); d.Mine(d.Shard(uint16(slot))) {
 				standby.Compare(o.p.o.Shards[d.Shard(uint16(slot))], slot, o.p.o.Log, l)
 			}
 			slot = (slot + 1) % directory.SlotCount
 		case <-forget.C:
+			o.stir() // it may have room by now for what cover has left out
 			log := o.p.o.Log
 			if from := log.Last(); from != reminded {
 				for _, id := range o.p.o.Outcomes() {
@@ -288,6 +296,10 @@ func (o *partner) cover(ctx context.Context, l *link) error {
 		return nil
 	}
 	h, err := o.fill(ctx, l)
+	if errors.Is(err, errFull) { // it keeps the shards that it has
+		lacksRoom(o)
+		return nil
+	}
 	if err == nil && d.Copies > 2 { // it is a holder until the others have them too
 		err = o.p.o.Catalog.AddCopy(ctx, o.at, o.kept(h))
 	}

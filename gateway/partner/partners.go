@@ -49,8 +49,9 @@ type Options struct {
 	Outcomes func() []changelog.Saga
 	// Suspected tells whether gossip suspects that a member is down.
 	Suspected func(directory.Number) bool
-	// Room tells whether a member has room for copies.
-	Room func(directory.Number) bool
+	// Room tells whether a member is not full, and Spare for how many more bytes this node has room.
+	Room  func(directory.Number) bool
+	Spare func() int64
 	// Alone tells whether this node reaches no other one.
 	Alone  func() bool
 	Disk   Disk

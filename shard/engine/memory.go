@@ -47,6 +47,9 @@ func (m *Memory) Copies() int64 { return m.copies.Load() }
 // AddBuffers adds to the bytes in clients' buffers, which are not in SetRest, and returns how many there are now.
 func (m *Memory) AddBuffers(n int64) int64 { return m.buffers.Add(n) }
 
+// Limit returns what SetLimit has set.
+func (m *Memory) Limit() int64 { return m.limit.Load() }
+
 // Limited tells whether there is a limit.
 func (m *Memory) Limited() bool { return m.limit.Load() > 0 }
 

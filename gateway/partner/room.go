@@ -1,0 +1,85 @@
+package partner
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// A partner cannot evict from a copy. So it gets one only where that fits into its maxmemory, and loses one that outgrows it. Else the death
+// of one node could make the others run out of memory.
+
+// leastGrowth is by how many bytes a copy may grow in any case while its partner is full: see outgrown.
+const leastGrowth = 16 << 20
+
+var errFull = errors.New("the partner has no room for the copy within its maxmemory")
+
+// fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.
+func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, margin bool) error {
+	switch {
+	case len(shards) == 0 || o.guest: // it has had them before
+		return nil
+	case !o.p.o.Room(o.at.Member):
+		return errFull
+	case o.p.o.Where.Load().Level < catalog.LevelOfRoom:
+		return nil
+	}
+	need := int64(0)
+	for _, s := range shards {
+		s.Call(func(e *engine.Engine) {
+			used, _ := engine.Weights(e)
+			need += used
+		})
+	}
+	if margin {
+		need += need / 8
+	}
+	switch b, err := l.ask(ctx, frameRoom); {
+	case err != nil:
+		return err
+	case len(b) != 8:
+		return errFrame
+	case need > int64(binary.LittleEndian.Uint64(b)):
+		return errFull
+	}
+	return nil
+}
+
+// growth has how many bytes this node's shards took when a partner became full; 0: it is not.
+type growth int64
+
+// outgrown tells whether this node's shards have grown by an eighth since the partner is full. A partner that is full for its own keys,
+// or as its limit was lowered, keeps the copy until then.
+func (g *growth) outgrown(o *partner) bool {
+	if o.p.o.Room(o.at.Member) {
+		*g = 0
+		return false
+	}
+	now := growth(1)
+	for _, s := range o.p.o.Shards {
+		now += growth(s.Engine.Resident.Load())
+	}
+	if *g == 0 {
+		*g = now
+	}
+	return now-*g > max(*g/8, leastGrowth)
+}
+
+// lacksRoom says in the log that a partner has no room, once until it has had some.
+func lacksRoom(o *partner) {
+	if !o.cramped {
+		o.p.o.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", o.member.Name)
+	}
+	o.cramped = true
+}
+
+// free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
+func free(ctx context.Context, o *partner, l *link) {
+	if lacksRoom(o); o.p.o.Where.Load().Level >= catalog.LevelOfRoom {
+		_, _ = l.ask(ctx, frameFree)
+	}
+}
