@@ -26,7 +26,7 @@ type backlog struct {
 	from   uint64            // position at which the first piece begins
 	bytes  int
 	spare  [][]byte // memory of pieces that were dropped
-	shared uint64   // since has given out the records up to this position, whose memory must not change
+	shared uint64   // since or all has given out the records up to this position, whose memory must not change
 }
 
 // piece is whole records. Its memory does not change, but more is appended to that of the last one.
@@ -132,6 +132,7 @@ func (b *backlog) after(position uint64) (records []byte) {
 func (b *backlog) all() []piece {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.shared = b.from + uint64(b.bytes)
 	return slices.Clone(b.pieces)
 }
 
