@@ -215,7 +215,10 @@ func (k keeper) save(c *copied, d *directory.Directory) {
 		case more && c.position != seen:
 			seen, rest = c.position, saveRest*time.Since(began)
 		case !more && c.disk.files != nil:
-			if was, c.disk.needed = c.disk, 0; whole(d, c) {
+			if k.o.Disk.Secured(k.o.Where.Load().Layout()) { // else only the old files may have shards that were handed over to this node
+				was, c.disk.needed = c.disk, 0
+			}
+			if whole(d, c) {
 				c.disk.whole = d.Layout()
 			}
 		}

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -17,7 +20,7 @@ func onDisk(dir string) func(*Options) {
 	return func(o *Options) {
 		o.Disk = Disk{
 			Dir: dir, Policy: func() persist.Policy { return persist.Never }, Least: func() int64 { return math.MaxInt64 },
-			Secured: func(uint64) bool { return false }, Outlast: func(context.Context) error { return nil },
+			Secured: func(uint64) bool { return true }, Outlast: func(context.Context) error { return nil },
 		}
 	}
 }
@@ -74,4 +77,44 @@ func TestOrigins(t *testing.T) {
 		found.Shards[n] = replay.Shard{KS: o.Former(n, 1)}
 	}
 	p.compare(found, nil)
+}
+
+// TestHandedStaysOnDisk: the files of a copy keep shards that were handed over to this node until it has checkpoints of them, also if they
+// are written anew meanwhile. That is due at once, as the copy has become small.
+func TestHandedStaysOnDisk(t *testing.T) {
+	dir, secured := t.TempDir(), new(atomic.Bool)
+	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.Secured = func(uint64) bool { return secured.Load() } })
+	p.work(1000)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.node.Conclude(true)
+	p.node.Shards[0].Call((*engine.Engine).Close)
+	p.settle()
+	handed, err := p.partner.Hand(1, []int{0})
+	if err != nil || handed[0].KS == nil {
+		t.Fatal("the shard is not handed over: ", err)
+	}
+	defer handed[0].KS.Close()
+	k, c := keeper{p.partner}, p.partner.copyOf(1)
+	c.with(func() { k.renew(c) })
+	k.save(c, p.where.Load())
+
+	crashed := t.TempDir()
+	c.with(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
+	o := Origins{Dir: crashed, Logger: slog.Default()}
+	defer o.Close()
+	ks := o.Former(0, 1)
+	if err != nil || ks == nil {
+		t.Fatal("the next process does not find the shard: ", err)
+	}
+	defer ks.Close()
+	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
+		t.Error(d)
+	}
+
+	secured.Store(true)
+	k.save(c, p.where.Load())
+	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
+		t.Errorf("with checkpoints the files are %v", names)
+	}
 }
