@@ -62,12 +62,12 @@ func (o *partner) opened() bool {
 func (o *partner) missing(h has) (list []*shard.Handle, wait bool) {
 	d := o.p.o.Where.Load()
 	for i, s := range o.p.o.Shards {
-		lender := d.Assignments[i].Lender
+		a := &d.Assignments[i]
 		s.Call(func(e *engine.Engine) {
 			switch {
 			case !o.guest && e.Closed() && e.Importing(0) && !h.arriving[i]: // the catalog relies on it when the move ends
 				wait = true
-			case lender != o.at.Member && (lender != 0 || o.guest): // whoever has lent it still has what it had
+			case a.Lender != o.at.Member && (a.Lender != 0 && a.Bare || o.guest): // whoever has lent it still has what it had
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
 					list = append(list, s)
