@@ -75,7 +75,7 @@ type behind struct {
 }
 
 func newCopied(of directory.Copy, sock net.Conn, p *Partners) *copied {
-	c := &copied{of: of, sock: netloop.NewWire(sock), p: p}
+	c := &copied{of: of, sock: &shared{Wire: netloop.NewWire(sock)}, p: p}
 	c.keep(standby.New(shard.Makers(), p.former))
 	c.idle.L = &c.mu
 	return c

@@ -2,6 +2,7 @@ package partner
 
 import (
 	"net"
+	"sync"
 
 	"github.com/troupedb/troupe/gateway/netloop"
 )
@@ -57,4 +58,17 @@ func (r *reading) Closed() {
 // read makes the driver's loop read a socket, which is the driver's from now on. Others write to it by a netloop.Wire.
 func read(d netloop.Driver, sock net.Conn, to taker) error {
 	return d.Adopt(sock, nil, func(c *netloop.Conn, _ any) netloop.Session { return &reading{taker: to, conn: c} })
+}
+
+// shared is a wire to which several goroutines write. A socket takes a long frame in parts, and nothing may come between these.
+type shared struct {
+	netloop.Wire
+	writing sync.Mutex
+}
+
+// Write implements netloop.Wire.
+func (s *shared) Write(b []byte) (int, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.Wire.Write(b)
 }
