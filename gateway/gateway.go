@@ -384,6 +384,9 @@ func (g *Gateway) beat(at time.Time, n int) {
 	g.Node.Env.Memory.Keep(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.partners; p != nil {
+		if !g.Server.Fenced() {
+			partner.Expire(p)
+		}
 		partner.Collect(p, tickEvery/4)
 		g.Node.Env.Memory.SetCopies(p.Tick())
 	}

@@ -78,6 +78,8 @@ type Partners struct {
 	parted map[int]parted                // shards that this node has handed over
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
 	rested map[directory.Number]directory.Process
+	// followed is the last directory that Follow got. The node has taken all that this gives it.
+	followed *directory.Directory
 }
 
 // tally counts how copies came to what they have.
@@ -195,14 +197,32 @@ func (p *Partners) ended(one *partner) {
 // keptFor is how long a copy is kept whose link has ended, and that the catalog does not count. It may be about to.
 const keptFor = 10 * time.Second
 
-// tidy frees copies of processes that nobody will take over from.
+// tidy frees what is not needed by a new directory.
 func (p *Partners) tidy(d *directory.Directory) {
-	me := d.Me()
-	if me == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.followed = d; d.Me() == nil {
+		return
+	}
+	for _, c := range p.ours { // the order has no effect
+		p.done.Go(func() { c.part(d) })
+	}
+	p.prune(d)
+}
+
+// Expire frees what was kept for a while only, as no other directory may come for long. Call it only while the node has its lease: else
+// the catalog may count a copy, and the node not know.
+func Expire(p *Partners) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if d := p.followed; d != nil && d.Me() != nil {
+		p.prune(d)
+	}
+}
+
+// prune frees copies of processes that nobody will take over from, and shards that nobody goes on with. The caller holds p.mu.
+func (p *Partners) prune(d *directory.Directory) {
+	me := d.Me()
 	for n, was := range p.parted {
 		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.Lender != d.Self || a.Epoch > was.epoch+1 {
 			delete(p.parted, n)
@@ -210,7 +230,6 @@ func (p *Partners) tidy(d *directory.Directory) {
 		}
 	}
 	for process, c := range p.ours {
-		p.done.Go(func() { c.part(d) })
 		m := d.Member(c.of.Member)
 		switch {
 		case takeover.Needed(d, process):

@@ -1,0 +1,33 @@
+package partner
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// A copy whose link has ended is freed after a while without another directory, unless the catalog counts it.
+func TestExpire(t *testing.T) {
+	for _, counted := range []bool{false, true} {
+		p := newPair(t, 1)
+		d := *p.where.Load()
+		d.Self, d.Members = 2, []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+		if counted {
+			d.Members[0].Copies[0] = directory.Copy{Member: 2, Process: 2}
+		}
+		sock, _ := net.Pipe()
+		c := newCopied(directory.Copy{Member: 1, Process: 1}, sock, p.partner)
+		p.partner.take(c)
+		p.partner.tidy(&d)
+		c.end.Store(new(time.Now().Add(time.Hour)))
+		if Expire(p.partner); p.partner.copyOf(1) == nil {
+			t.Fatal("the copy is freed too early")
+		}
+		c.end.Store(new(time.Now().Add(-keptFor)))
+		if Expire(p.partner); (p.partner.copyOf(1) != nil) != counted {
+			t.Errorf("the catalog counts the copy: %t, it is kept: %t", counted, !counted)
+		}
+	}
+}
