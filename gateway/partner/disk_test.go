@@ -1,6 +1,7 @@
 package partner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -116,5 +118,22 @@ func TestHandedStaysOnDisk(t *testing.T) {
 	k.save(c, p.where.Load())
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 		t.Errorf("with checkpoints the files are %v", names)
+	}
+}
+
+// TestNewestOrigin: a shard may be in the copies of several processes that had it one after the other. The last one's data counts.
+func TestNewestOrigin(t *testing.T) {
+	at := func(epoch uint64) map[int]replay.Shard {
+		return map[int]replay.Shard{0: {Epoch: epoch, KS: keyspace.New(0, 1, 0)}}
+	}
+	for _, newest := range []*replay.State{{Shards: at(2)}, {Parted: at(2)}} {
+		want := cmp.Or(newest.Shards[0].KS, newest.Parted[0].KS)
+		o := Origins{read: true, copies: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
+		got := o.Former(0, 2)
+		if got != want {
+			t.Error("the shard comes back without what its last owner has changed")
+		}
+		got.Close()
+		o.Close()
 	}
 }

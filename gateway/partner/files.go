@@ -141,17 +141,19 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 			}
 		}
 	}
+	var newest map[int]replay.Shard
 	for _, c := range o.copies {
 		if s, ok := c.Parted[n]; ok && s.Epoch == epoch {
 			delete(c.Parted, n)
 			return s.KS
 		}
-		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch { // others may have ended before they opened it
-			delete(c.Shards, n)
-			return s.KS
+		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) { // others may have ended before they opened it
+			newest = c.Shards
 		}
 	}
-	return nil
+	ks := newest[n].KS
+	delete(newest, n)
+	return ks
 }
 
 // load reads a copy. Only shards count that its owner has given away, unless this node has taken over from that.
