@@ -45,7 +45,22 @@ func TestClockSetBack(t *testing.T) {
 	h.Now -= 24 * int64(time.Hour/time.Millisecond)
 	h.Engine.Tick(h.Now)
 	h.Now += 9000
+	h.Engine.Tick(h.Now - 1)
 	h.Expect("GET k", "$1 v")
-	h.Now += 1001
+	h.Now += 1100
+	h.Engine.Tick(h.Now - 1)
 	h.Expect("GET k", "$-1")
+}
+
+// TestClockSetBackAndForth: no key ends early by a command that has waited since before the clock was set back, nor when that is put right.
+func TestClockSetBackAndForth(t *testing.T) {
+	h := newMover(t, 1).source
+	right := h.Now
+	h.Engine.Tick(right)
+	h.Do("SET k v PX 10000")
+	h.Engine.Tick(right - int64(time.Hour/time.Millisecond))
+	h.Expect("PTTL k", ":10000")
+	h.Now += 100
+	h.Engine.Tick(h.Now)
+	h.Expect("PTTL k", ":9900")
 }

@@ -113,7 +113,6 @@ func silent(now, at, patience int64) bool { return now-at >= patience || at > no
 
 // remind tells coordinators again what they have not reacted to for a while.
 func (e *Engine) remind(now int64) {
-	e.branches.ticked = now
 	if e.sealing {
 		e.woundForSeal()
 	}

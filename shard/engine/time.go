@@ -19,7 +19,12 @@ const (
 )
 
 // advance sets the time by the node's clock, Unix milliseconds.
-func (e *Engine) advance(now int64) { e.KS.Advance(now + e.ahead) }
+func (e *Engine) advance(now int64) {
+	if e.ahead > setBack/2 && now > e.branches.ticked+longestTick {
+		return // it is from before the clock was set back, or that was set again: the next Tick tells
+	}
+	e.KS.Advance(now + e.ahead)
+}
 
 // empty returns an empty keyspace whose time goes on from this one's. One for a move's data has
 // the source's time instead, and must not get this node's.
@@ -43,6 +48,11 @@ func (e *Engine) approachClock(now int64) {
 	if now+e.ahead < e.KS.Now()-setBack {
 		e.resume(now)
 	}
-	most := min(max(now-e.branches.ticked, 0), longestTick) / approach
+	passed := max(now-e.branches.ticked, 0)
+	if passed > setBack/2 && e.ahead > 0 { // the clock was set towards the shard's time
+		e.ahead -= min(e.ahead, passed)
+	}
+	most := min(passed, longestTick) / approach
 	e.ahead -= max(-most, min(most, e.ahead))
+	e.branches.ticked = now
 }
