@@ -129,6 +129,9 @@ func (n *net) end(at directory.Process, kind engine.OrderKind, attempt uint64) s
 }
 
 func (n *net) tick(ms int64) {
+	for ; ms > longestTick; ms -= longestTick {
+		n.tick(longestTick)
+	}
 	n.now += ms
 	for _, p := range slices.Sorted(maps.Keys(n.nodes)) {
 		n.nodes[p].Tick(n.now)

@@ -136,6 +136,24 @@ func TestOutcomeSurvives(t *testing.T) {
 	}
 }
 
+// A clock that is set forth makes nobody forget an outcome, be it of this process or of an earlier one.
+func TestOutcomeSurvivesTheClock(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		n := newNet(t).keep()
+		n.run(1, 1, 1, true, 3)
+		n.run(2, 1, 1, true, 4)
+		n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
+		if n.standing[coordinator] = Gone; restarts {
+			n.restart(1)
+		}
+		two := n.restart(2)
+		n.tick(1)
+		n.now += 2 * keptAfter
+		n.ticks()
+		n.did(two, "commit 4")
+	}
+}
+
 // A participant that may have said yes before its process ended does not obey the coordinator's abort.
 func TestYesBindsTheHeir(t *testing.T) {
 	n := newNet(t).keep()

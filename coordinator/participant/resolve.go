@@ -24,6 +24,8 @@ const (
 	// keptAfter is how long it is known how a saga has ended whose coordinator is gone, while everybody
 	// is there who may ask.
 	keptAfter = 10 * 60 * 1000
+	// longestTick is how much of the time between two Ticks counts. If the clock shows more it was set, or this node stood still and could not be asked.
+	longestTick = 30_000
 )
 
 func (s *stripe) era(p directory.Process) *era {
@@ -159,11 +161,13 @@ func (n *Participants) Tick(now int64) {
 func (s *stripe) silent(now int64) (ids []engine.SagaID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.now = now
+	skipped := int64(0)
+	if s.now != 0 {
+		skipped = max(now-s.now-longestTick, 0)
+	}
+	s.now, s.all = now, s.all+skipped
 	for id, p := range s.live {
-		if p.heard > now { // the clock was set back
-			p.heard = now
-		}
+		p.heard = min(p.heard+skipped, now) // else the clock was set back
 		least := int64(resolveAfter)
 		if p.ended() && !p.pinned {
 			least = keptAfter

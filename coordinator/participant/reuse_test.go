@@ -57,8 +57,7 @@ func TestListedIsNotUsedAgain(t *testing.T) {
 	n.end(1, engine.OrderCommit, 1)
 	at.Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Now: n.now, Ending: engine.Ending{Keep: true}})
 	at.Take(&engine.Order{Kind: engine.OrderResolve, Saga: 7, Attempt: 1, Now: n.now})
-	n.now += keptAfter
-	at.Tick(n.now)
+	n.tick(keptAfter)
 	n.run(1, 2, 1, true, 3)
 	at.Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
 	if got := strings.Join(at.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
