@@ -188,6 +188,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, end func(text string)) 
 		case r.Refused:
 			refused()
 		default:
+			backdate(s, o)
 			answer(o.moment)
 		}
 	})

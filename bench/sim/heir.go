@@ -127,14 +127,17 @@ func promiser(w *World, id changelog.Saga) *process {
 }
 
 // backdate is for a call that has just run on a shard. If that was taken over meanwhile, as its process stood still, the call has seen the shard
-// as it was then. So that is its moment, if it had begun by then.
+// as it was then. So that is its moment, if it had begun by then, or the process was frozen.
 func backdate(s *shardNode, o *op) {
 	w := s.p.w
 	if !s.p.deposed {
 		return
 	}
 	at := slices.IndexFunc(w.history, func(m *moment) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })
-	if was := slices.Index(w.history, o.moment); at >= 0 && at < was && o.began <= w.history[at].opened {
+	if was := slices.Index(w.history, o.moment); at >= 0 && at < was && (o.began <= w.history[at].opened || s.p.thawed != 0) {
+		if o.began > w.history[at].opened {
+			w.Stats.Stale++
+		}
 		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at, o.moment)
 	}
 }

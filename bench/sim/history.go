@@ -136,7 +136,7 @@ func (w *World) checkLeft() {
 			}
 		}
 	}
-	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Moved > 0 || w.o.Faults.Drop > 0 && w.o.Nodes > 1
+	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Freezes+w.Stats.Moved > 0 || w.o.Faults.Drop > 0 && w.o.Nodes > 1
 	if !lossy && watched != len(open) { // else the messages that end watches may have been lost
 		w.fail("%d keys are watched, and clients watch %d", watched, len(open))
 	}

@@ -123,9 +123,9 @@ func tendGuests(p *process, wanted []directory.Number) {
 	}
 }
 
-// gets tells whether a partner is to have a copy of a shard: of one that is lent only the lender is, and a guest of no other.
+// gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
 func (o *partner) gets(a *directory.Assignment) bool {
-	return a.Lender == o.at.Member || a.Lender == 0 && !o.guest
+	return a.Lender == o.at.Member || (a.Lender == 0 || !a.Bare) && !o.guest
 }
 
 // giveBack gives shards back to a member that has lent them, once it has copies of them.

@@ -187,7 +187,7 @@ func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
 	if !was.dead && was.node.replaced {
 		w.Stats.Outlived++
 	}
-	if was.deposed = true; !was.dead && was.lease.Valid(was.node.monotonic()) {
+	if was.deposed = true; !was.dead && was.thawed == 0 && was.lease.Valid(was.node.monotonic()) {
 		w.fail("node %d is taken over, and has a lease", dead.Number)
 	}
 }

@@ -21,6 +21,15 @@ var memberKinds = []worldKind{
 		f.Rest = 0.3
 		return whole(f)(seed)
 	}},
+	{"jumps", 6, "Jumps Takeovers Revived Moved Expired Asks", func(seed uint64) Options {
+		f := anything
+		f.Jump = 0.1
+		o := whole(f)(seed)
+		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1
+		return o
+	}},
+	{"frozen", 6, "Freezes Stale Takeovers Fills Moved", whole(Faults{Members: Members{Freeze: 0.1}, Move: 0.05, Lag: 0.2, Slow: 0.02, Skew: 2000})},
+	{"full", 6, "Cramped Outgrown Takeovers Fills Moved", whole(Faults{Members: Members{Full: 0.02}, Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02})},
 	{"versions", 6, "Older Raises Takeovers Lent Moved Groups Workspaces", func(seed uint64) Options {
 		o := whole(Faults{Crash: 0.3, Move: 0.02, Lag: 0.2, Slow: 0.02, Double: 0.02})(seed)
 		if o.Faults.OldLevel = uint32(1 + seed/3%4); o.Faults.OldLevel > 1 {

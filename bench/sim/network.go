@@ -126,6 +126,17 @@ func (w *World) strike() {
 	if w.chance(f.Twin) {
 		replace(w)
 	}
+	if w.chance(f.Jump) {
+		jump(w.someNode())
+	}
+	if w.chance(f.Freeze) {
+		if n := w.someNode(); n.mayFail() {
+			freeze(n)
+		}
+	}
+	if w.chance(f.Full) {
+		w.someNode().fullUntil = w.now + w.between(50, cutMost)
+	}
 }
 
 func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }

@@ -12,8 +12,6 @@ import (
 type node struct {
 	w            *World
 	number       directory.Number
-	skew         int64 // of its clock
-	haste        int64 // by how many thousandths its monotonic clock is too fast
 	started      int64 // its last process
 	incarnations uint64
 	pausedUntil  int64
@@ -24,6 +22,8 @@ type node struct {
 	p            *process                    // nil while none runs
 	disk         *disk.Memory                // what its processes have written, nil: it has none
 	truth        truth                       // what that must have
+	fullUntil    int64                       // so long it has no room for copies
+	clocks
 	twin
 }
 
@@ -49,6 +49,7 @@ type process struct {
 // standing is what the catalog's leader hears of a process, and what that has from it.
 type standing struct {
 	version version
+	thawed  int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
 	beats   uint64        // heartbeats sent
 	lease   catalog.Lease // by its node's monotonic clock
 }
@@ -61,9 +62,6 @@ type eventLoop struct {
 	lastTicket uint64
 	inTurn     bool // a coordinator is at its turn
 }
-
-// monotonic is the clock by which the node measures times, in milliseconds.
-func (n *node) monotonic() int64 { return n.w.now + (n.w.now-startTime)*n.haste/1000 }
 
 // start starts a process.
 func (n *node) start() {
@@ -87,7 +85,7 @@ func (n *node) start() {
 		suspected: make([]bool, len(w.nodes)),
 	}
 	p.version = someVersion(n)
-	p.env.Pulse.Clock = func() int64 { return w.now }
+	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
 	if w.o.Slices {
 		p.env.Slices = saga.Slices{Most: 1, Slice: 2}
 	}
@@ -214,9 +212,6 @@ func (p *process) every(ms int64, f func()) {
 		p.every(ms, f)
 	})
 }
-
-// clock is the time as the node has it, Unix milliseconds.
-func (p *process) clock() int64 { return p.w.now + p.node.skew }
 
 // serving tells whether the lease is valid: the process runs nothing on its shards
 // without it.

@@ -26,6 +26,8 @@ const (
 	fillChunk = 24
 	// compares is how often a slot is compared with its copy, in a partnerTick.
 	compares = 0.1
+	// outgrows is how often a copy is given up while its partner is full, in a partnerTick.
+	outgrows = 0.01
 )
 
 // partner is another process that is to have a copy of this one's shards.
@@ -90,10 +92,8 @@ func newPartner(p *process, at directory.Copy, to *process) *partner {
 		o.send(append(standby.RecordsHead(nil, end), records...))
 	})
 	o.begin = o.log.From()
-	if f := &p.w.o.Faults; f.Rest > 0 || f.Second > 0 { // as the product always does; in other worlds that would change the seeds that are kept
-		for _, id := range coordinator.Outcomes(p.sagas) {
-			p.log.Remind(id)
-		}
+	for _, id := range coordinator.Outcomes(p.sagas) {
+		p.log.Remind(id)
 	}
 	o.acknowledged = func(position uint64) {
 		if o.gates {
@@ -109,6 +109,9 @@ func (o *partner) tick() {
 	p, d := o.p, o.p.env.Where.Load()
 	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == p.number && a.Bare })
 	switch {
+	case o.full() && p.w.chance(outgrows):
+		p.w.Stats.Outgrown++
+		o.leave()
 	case o.fill != nil:
 		o.copyMore()
 	case p.w.now < o.until:
@@ -137,6 +140,9 @@ func (o *partner) heard(has map[int]uint64, arriving []int) {
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
 			all = append(all, directory.Kept{Shard: i, Epoch: has[i]})
+		case o.full():
+			p.w.Stats.Cramped++
+			return
 		case p.log.Undecided() >= o.log.From():
 			p.w.Stats.Fills++
 			o.fill = &fill{s, engine.NewWalk(s.engine)}
@@ -155,6 +161,9 @@ func (o *partner) heard(has map[int]uint64, arriving []int) {
 	}
 	p.log.At(func(uint64) { o.gates = true }) // the answer to the next question shows that it has all that was ever safe
 }
+
+// full tells whether the partner has no room.
+func (o *partner) full() bool { return !o.p.w.calm && o.p.w.now < o.to.node.fullUntil }
 
 // copyMore copies the next piece of a shard, as standby.Fill does.
 func (o *partner) copyMore() {

@@ -103,7 +103,7 @@ func (s *shardNode) tick() {
 
 // timing is how far a shard's time may be ahead of real time. It advances as that does,
 // whoever has the shard and whatever the clocks of other nodes say, but for the hundredth
-// by which it approaches its owner's clock.
+// by which it approaches its owner's clock. Once a clock has jumped that is not checked any more.
 type timing struct {
 	known bool
 	most  int64 // at the time of at
@@ -116,7 +116,7 @@ func (t *timing) check(s *shardNode) {
 		*t = timing{true, ahead, w.now}
 	}
 	const slack = 2 * fastMost // of a message that was under way with the time
-	if most := t.most + (w.now-t.at)/100 + slack; ahead > most {
+	if most := t.most + (w.now-t.at)/100 + slack; ahead > most && w.Stats.Jumps == 0 {
 		w.fail("the time of shard %d is %d ms ahead, and should be %d at most", s.index, ahead, most)
 	}
 }
@@ -179,25 +179,30 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	if done := t.Done; done != nil {
 		t.Done = func(t *engine.Task) {
 			if t.Result == engine.Ran {
-				s.p.ran(t)
-				w.ran(s.p, t)
-				if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.moment != nil && !o.moment.sure {
-					backdate(s, o)
-				}
+				s.ran(t)
 			}
 			done(t)
 		}
 	}
 	e.Do(t)
 	if t.Kind == engine.TaskRun && t.Result == engine.Ran {
-		s.p.ran(t)
-		w.ran(s.p, t)
+		s.ran(t)
 	}
 	s.settle()
 	if !crowded && e.Crowded() {
 		w.Stats.Crowds++
 	}
 	w.Stats.Alone += int(e.Alone - alone)
+}
+
+// ran notes that a task has run.
+func (s *shardNode) ran(t *engine.Task) {
+	w := s.p.w
+	s.p.ran(t)
+	w.ran(s.p, t)
+	if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.moment != nil && !o.moment.sure {
+		backdate(s, o)
+	}
 }
 
 // heard counts what shards tell coordinators.

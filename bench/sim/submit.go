@@ -53,7 +53,7 @@ func (p *process) replied(o *op, text string) {
 		switch {
 		case saysNothingDone(text):
 			o.undone = true
-		case saysUnknown(text):
+		case saysUnknown(text), stale(o):
 			o.unsure = true
 		case o.group != nil:
 			o.group.replied = true

@@ -35,6 +35,10 @@ type Members struct {
 	Second float64
 	// Twin: a member is started anew while its old process lives (twin.go). Also in whole worlds with disks.
 	Twin float64
+	// Jump: a wall clock is set. Freeze: a machine is stopped with all of its clocks (clocks.go). Jump is for any world.
+	Jump, Freeze float64
+	// Full: a node has no room for copies for a while. It gets none, and may lose those that it has.
+	Full float64
 	// OldLevel, if not 0, is the catalog.Level of the older version that founds the cluster (version.go).
 	OldLevel uint32
 }
@@ -107,9 +111,6 @@ const (
 	// lifetime bounds a world.
 	lifetime = 3600e3
 )
-
-// maxHaste is by how many thousandths monotonic clocks are too fast, or too slow, in whole worlds whose clocks are off.
-const maxHaste = 100
 
 // World is one run.
 type World struct {
@@ -184,8 +185,13 @@ type Membership struct {
 	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
 	// lived when the catalog put another one in their place.
 	Twins, Outlasted, Outlived int
+	Strains
 	Changes
 }
+
+// Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
+// begun for lack of room, and those that were given up for that.
+type Strains struct{ Jumps, Freezes, Stale, Cramped, Outgrown int }
 
 // Changes count what planned stops and upgrades meet in whole worlds.
 type Changes struct {
@@ -233,7 +239,7 @@ func NewWorld(o Options) *World {
 		w.ledger = newLedger(w)
 	}
 	for i := 1; i <= o.Nodes; i++ {
-		w.nodes[i] = &node{w: w, number: directory.Number(i), skew: w.skew(), boot: 1}
+		w.nodes[i] = &node{w: w, number: directory.Number(i), clocks: clocks{skew: w.skew()}, boot: 1}
 		if o.Whole && o.Faults.Skew > 0 {
 			w.nodes[i].haste = w.between(-maxHaste, maxHaste)
 		}

@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"cmp"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// Besides being off, and too fast or too slow, a machine's clocks may jump or stand still.
+
+const (
+	// jumpMost is by how many milliseconds a wall clock is set at most, forth or back: more than anything is remembered.
+	jumpMost = 3600e3
+	// maxHaste is by how many thousandths monotonic clocks are too fast, or too slow, in whole worlds whose clocks are off.
+	maxHaste = 100
+)
+
+// clocks are those of a node.
+type clocks struct {
+	skew   int64 // of its wall clock
+	haste  int64 // by how many thousandths its monotonic clock is too fast
+	missed int64 // how long that has stood still
+}
+
+// monotonic is the clock by which the node measures times, in milliseconds.
+func (n *node) monotonic() int64 { return n.w.now + (n.w.now-startTime)*n.haste/1000 - n.missed }
+
+// clock is the time as the node has it, Unix milliseconds.
+func (p *process) clock() int64 { return p.w.now + p.node.skew }
+
+// jump sets a node's wall clock. Its shards follow that, as the keys of a Redis do.
+func jump(n *node) {
+	w := n.w
+	by := w.between(-jumpMost, jumpMost) >> w.rng.IntN(12)
+	w.Stats.Jumps++
+	w.trace("the clock of node %d is set by %d ms", n.number, by)
+	n.skew += by
+}
+
+// freeze stops a node with all of its clocks, as when a virtual machine is stopped. It wakes with the rest of its lease, also if it was taken over
+// meanwhile. Until that is over it may answer reads with what it had: see backdate and stale. Nothing else may go wrong.
+func freeze(n *node) {
+	ms, p := n.w.between(50, pauseMost), n.p
+	n.w.Stats.Freezes++
+	p.thawed = n.w.now + ms
+	n.apartUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseTime) // so that it does not hear of a takeover at once
+	n.w.after(ms, func() {                                      // before all that waits for the end of the pause
+		n.skew, n.missed = n.skew-ms, n.missed+ms
+	})
+	n.pause(ms)
+}
+
+// stale tells whether a saga has only read, and is answered by the lease with which its node has woken. What it has seen at several nodes
+// need not be of one moment.
+func stale(o *op) bool {
+	p, m := o.at, cmp.Or(o.group, o).moment
+	return p.w.now < p.thawed+2*catalog.LeaseTime && m != nil && !m.wrote && !o.waits
+}
