@@ -97,8 +97,10 @@ func startPartners(g *Gateway, cfg *Config) {
 		Wake:      func(ctx context.Context) error { return g.Node.WakeLog(ctx, g.sagas) },
 		Outcomes:  func() []changelog.Saga { return coordinator.Outcomes(g.sagas) },
 		Suspected: g.streams.Suspected,
-		Room:      func(n directory.Number) bool { return session.HasRoom(g.Server, n) },
-		Spare:     func() int64 { return spare(g) },
+		Memory: partner.Memory{
+			Room:  func(n directory.Number) bool { return session.HasRoom(g.Server, n) },
+			Spare: func() int64 { return spare(g) },
+		},
 		Alone: func() bool {
 			d := g.Node.Env.Where.Load()
 			for i := range d.Members {

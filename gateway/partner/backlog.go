@@ -2,7 +2,6 @@ package partner
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -139,14 +138,10 @@ func (b *backlog) all() []piece {
 // start begins to give the log to the partner: from where that is, if it has come so far by an earlier link, and the rest is still
 // there. Else it gets the log from now on, or with lent all that is there: it has what its shards had when it lent them.
 func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent bool) (resumed, lapsed bool, err error) {
-	answer, err := l.ask(ctx, frameWhere)
-	if err == nil && len(answer) != 8 {
-		err = errFrame
-	}
+	has, err := l.askNumber(ctx, frameWhere)
 	if err != nil {
 		return false, false, errors.Join(err, l.why())
 	}
-	has := binary.LittleEndian.Uint64(answer)
 	log.At(func(position uint64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()

@@ -221,7 +221,10 @@ func (c *copied) frame(b []byte) error {
 			c.tell(heir{c.p}.answer(c, b[0], b[1:]))
 			return nil
 		case frameRoom:
-			c.tell(binary.LittleEndian.AppendUint64(nil, uint64(c.p.o.Spare())))
+			c.tell(binary.LittleEndian.AppendUint64(nil, uint64(c.p.o.Memory.Spare())))
+			return nil
+		case frameFollowed:
+			c.tell(binary.LittleEndian.AppendUint64(nil, c.p.followedEpoch()))
 			return nil
 		case frameFree:
 			return errFull

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 )
 
@@ -136,6 +137,17 @@ func (o *partner) handOver(ctx context.Context, l *link, list []int, lent bool) 
 	}
 	o.p.o.Logger.Info("a partner has taken shards over, without copying", "partner", o.member.Name, "shards", len(list), "took", time.Since(began))
 	return err
+}
+
+// followed returns once the partner has followed this node's directory. Until then its copy may be all that there is of shards which were
+// handed over to it, and must not be replaced or freed.
+func followed(ctx context.Context, o *partner, l *link) error {
+	for d := o.p.o.Where.Load(); d.Level >= catalog.LevelOfRoom; sleep(ctx, lookAgain) {
+		if epoch, err := l.askNumber(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
+			return err
+		}
+	}
+	return nil
 }
 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far

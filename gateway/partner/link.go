@@ -36,6 +36,8 @@ const (
 	// frameRoom asks for how many more bytes the partner has room; the frameHas that answers has 8. frameFree makes it free the copy.
 	frameRoom
 	frameFree
+	// frameFollowed asks for the epoch of the last directory that the partner has followed: 8 bytes too.
+	frameFollowed
 
 	ackBytes = lengthBytes + 1 + 16
 	// maxAnswer bounds frames from the partner.
@@ -366,6 +368,18 @@ func (l *link) why() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
+}
+
+// askNumber is ask for an answer of 8 bytes.
+func (l *link) askNumber(ctx context.Context, frame byte) (uint64, error) {
+	b, err := l.ask(ctx, frame)
+	switch {
+	case err != nil:
+		return 0, err
+	case len(b) != 8:
+		return 0, errFrame
+	}
+	return binary.LittleEndian.Uint64(b), nil
 }
 
 // ask sends a frame and returns the answer. If ctx ends first, or a partner that output waits for is silent, the link is of no use any more.

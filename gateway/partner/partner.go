@@ -139,6 +139,9 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 // start gives the partner the log, if possible from where an earlier link has broken.
 func (o *partner) start(ctx context.Context, l *link) error {
 	o.p.backlog.follow(o.p.o.Log)
+	if err := followed(ctx, o, l); err != nil {
+		return err
+	}
 	d := o.p.o.Where.Load()
 	o.p.mu.Lock()
 	was, back := o.p.rested[o.at.Member]
@@ -220,6 +223,7 @@ func (o *partner) join(ctx context.Context, l *link) (added bool, err error) {
 		if !errors.Is(err, catalog.ShardMissing) {
 			return true, err
 		}
+		sleep(ctx, lookAgain)
 	}
 }
 

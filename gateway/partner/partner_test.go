@@ -110,8 +110,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	o := Options{
 		Catalog: p, Log: log, Where: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(directory.Number) bool { return true },
-		Room:      func(directory.Number) bool { return true },
-		Spare:     func() int64 { return math.MaxInt64 },
+		Memory:    Memory{Room: func(directory.Number) bool { return true }, Spare: func() int64 { return math.MaxInt64 }},
 		Alone:     func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		Load: func() uint64 { return 0 }, Retry: time.Millisecond,
 		Links: func() netloop.Driver {

@@ -49,9 +49,7 @@ type Options struct {
 	Outcomes func() []changelog.Saga
 	// Suspected tells whether gossip suspects that a member is down.
 	Suspected func(directory.Number) bool
-	// Room tells whether a member is not full, and Spare for how many more bytes this node has room.
-	Room  func(directory.Number) bool
-	Spare func() int64
+	Memory    Memory
 	// Alone tells whether this node reaches no other one.
 	Alone  func() bool
 	Disk   Disk
@@ -209,6 +207,16 @@ func (p *Partners) tidy(d *directory.Directory) {
 		p.done.Go(func() { c.part(d) })
 	}
 	p.prune(d)
+}
+
+// followedEpoch returns the epoch of the last directory that Follow got.
+func (p *Partners) followedEpoch() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.followed == nil {
+		return 0
+	}
+	return p.followed.Epoch
 }
 
 // Expire frees what was kept for a while only, as no other directory may come for long. Call it only while the node has its lease: else

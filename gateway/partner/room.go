@@ -2,9 +2,9 @@ package partner
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 
+	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -18,12 +18,20 @@ const leastGrowth = 16 << 20
 
 var errFull = errors.New("the partner has no room for the copy within its maxmemory")
 
+// Memory tells who has room for copies.
+type Memory struct {
+	// Room tells whether a member is not full.
+	Room func(directory.Number) bool
+	// Spare returns for how many more bytes this node has room.
+	Spare func() int64
+}
+
 // fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.
 func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, margin bool) error {
 	switch {
 	case len(shards) == 0 || o.guest: // it has had them before
 		return nil
-	case !o.p.o.Room(o.at.Member):
+	case !o.p.o.Memory.Room(o.at.Member):
 		return errFull
 	case o.p.o.Where.Load().Level < catalog.LevelOfRoom:
 		return nil
@@ -38,15 +46,11 @@ func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, marg
 	if margin {
 		need += need / 8
 	}
-	switch b, err := l.ask(ctx, frameRoom); {
-	case err != nil:
-		return err
-	case len(b) != 8:
-		return errFrame
-	case need > int64(binary.LittleEndian.Uint64(b)):
+	spare, err := l.askNumber(ctx, frameRoom)
+	if err == nil && need > int64(spare) {
 		return errFull
 	}
-	return nil
+	return err
 }
 
 // growth has how many bytes this node's shards took when a partner became full; 0: it is not.
@@ -55,7 +59,7 @@ type growth int64
 // outgrown tells whether this node's shards have grown by an eighth since the partner is full. A partner that is full for its own keys,
 // or as its limit was lowered, keeps the copy until then.
 func (g *growth) outgrown(o *partner) bool {
-	if o.p.o.Room(o.at.Member) {
+	if o.p.o.Memory.Room(o.at.Member) {
 		*g = 0
 		return false
 	}
@@ -79,7 +83,7 @@ func lacksRoom(o *partner) {
 
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
 func free(ctx context.Context, o *partner, l *link) {
-	if lacksRoom(o); o.p.o.Where.Load().Level >= catalog.LevelOfRoom {
+	if lacksRoom(o); o.p.o.Where.Load().Level >= catalog.LevelOfRoom && followed(ctx, o, l) == nil {
 		_, _ = l.ask(ctx, frameFree)
 	}
 }

@@ -5,8 +5,10 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
@@ -86,4 +88,19 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 		p.owner.Tick()
 		return !p.synced()
 	})
+}
+
+// A new link leaves the partner's copy alone until that has followed the owner's directory: it may have shards to take from there.
+func TestLinkWaitsForTheDirectory(t *testing.T) {
+	p := newPair(t, 0)
+	d := *p.where.Load()
+	d.Epoch, d.Level = d.Epoch+1, catalog.LevelOfRoom
+	p.where.Advance(&d)
+	p.owner.Follow(&d)
+	p.until("there is a link", func() bool { return p.partner.copyOf(1) != nil })
+	if time.Sleep(5 * lookAgain); p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load() != nil {
+		t.Fatal("the link has begun")
+	}
+	p.partner.tidy(&d)
+	p.until("the partner is in sync", p.synced)
 }
