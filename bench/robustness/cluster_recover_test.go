@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/troupedb/troupe/gateway/session"
@@ -76,6 +78,37 @@ func TestClusterRecovered(t *testing.T) {
 	if got := c.nodes[0].order("DBSIZE"); got != strconv.FormatInt(own, 10) {
 		t.Errorf("%s keys with the two that are back, of %d", got, own)
 	}
+}
+
+// TestClusterRecoveredUnderWrites: the node that is left has changes that no partner has confirmed. It tells its status all
+// the same, and can be told to go on.
+func TestClusterRecoveredUnderWrites(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	left := c.nodes[2]
+	c.inSync(c.nodes...)
+	c.nodes[0].signal(syscall.SIGSTOP)
+	c.nodes[1].signal(syscall.SIGSTOP)
+	var writers sync.WaitGroup
+	for i := range 32 { // some of these keys are its own
+		writers.Go(func() { _, _ = left.ask("SET", fmt.Sprint("key", i), "v") })
+	}
+	writers.Wait()
+	c.nodes[0].kill()
+	c.nodes[1].kill()
+	c.await("the loss of most nodes", func() string {
+		if m := left.view().Missing; m == nil || len(m.Nodes) != 2 {
+			return fmt.Sprintf("%+v", m)
+		}
+		return ""
+	})
+	left.order("TROUPE", "RECOVER", "YES")
+	c.await("writes to be taken", func() string {
+		if v, err := left.ask("MSET", "a", "1", "b", "2", "c", "3"); err != nil || string(v.Text) != "OK" {
+			return fmt.Sprint(string(v.Text), err)
+		}
+		return ""
+	})
 }
 
 // TestClusterRecoveredAtStart: all nodes are killed, and only one comes back. It says whom it waits for, goes on alone when

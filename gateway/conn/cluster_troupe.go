@@ -195,7 +195,8 @@ const (
 // of a leader takes.
 const catalogWait = 15 * time.Second
 
-// await answers with what ask returns, and lets the client wait until then.
+// await answers with what ask returns, and lets the client wait until then. The reply is about the cluster, and does not wait
+// for the node's log: when the partners are gone that is never safe, and an operator must be answered just then.
 func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)
@@ -209,7 +210,10 @@ func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (
 		if err != nil {
 			write = func(w *reply.Writer) { w.Error(plain(err)) }
 		}
-		answer(write)
+		answer(func(w *reply.Writer) {
+			s.Conn.Waive()
+			write(w)
+		})
 	}()
 }
 

@@ -108,6 +108,13 @@ func (o *outlet) Await() {
 	}
 }
 
+// Waive takes Await back for a reply that tells nothing of keys. It has no effect behind other output, which may depend on the log.
+func (o *outlet) Waive() {
+	if len(o.W.Buf) == 0 {
+		o.W.After = 0
+	}
+}
+
 // crowded tells whether so much waits for the log that the client is not to be read.
 func (o *outlet) crowded() bool {
 	return o.held != nil && (o.held.Len() >= SoftOutput || o.gate.held.Load() >= maxHeld ||
