@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/wire"
 )
 
@@ -61,6 +62,19 @@ func TestClusterAnswersBeforeItServes(t *testing.T) {
 		}
 	}
 	expectLoading(t, early, "loading:0")
+}
+
+// A command that is more than a client may send before it has logged in is refused with LOADING too, as the node
+// does not know yet whether its cluster wants a password. Clients try again after that, but not after an error of the protocol.
+func TestClusterRefusesLongCommandsBeforeItServes(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, 2).nodes[0]
+	n.start()
+	for _, words := range []string{"MSET a 1 b 2 c 3 d 4 e 5", "SET a " + strings.Repeat("x", resp.UnauthMaxBulk+1)} {
+		if got := do(t, connect(t, n), strings.Fields(words)...); !strings.HasPrefix(got, "-LOADING") {
+			t.Errorf("%.30s: %s", words, got)
+		}
+	}
 }
 
 // expectLoading looks for what INFO says of loading.

@@ -95,9 +95,13 @@ func (s *Session) work(in []byte) (consumed int, done bool) {
 }
 
 func (s *Session) protocolError(err *resp.ProtocolError) {
-	if err.Silent() {
+	unauth := err == resp.ErrUnauthMultibulk || err == resp.ErrUnauthBulk
+	switch loading := s.Server.Loading(); {
+	case err.Silent():
 		s.Server.Stats.QueryDisconnects.Add(1)
-	} else {
+	case unauth && loading != "" && s.input.settings.Users.Open(): // the cluster may want no password, so the client is to try again
+		s.Conn.W.Error(loading)
+	default:
 		s.Conn.W.Buf = err.AppendReply(s.Conn.W.Buf)
 	}
 	s.Conn.CloseAfterReply()
