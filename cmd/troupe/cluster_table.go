@@ -80,6 +80,9 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if n.State == directory.Down.String() || n.State == session.Unreachable {
 			state = p.style.Bad(state)
 		}
+		if n.Rests {
+			state += ", keeps its place"
+		}
 		if n.Witness {
 			state += ", witness"
 		}

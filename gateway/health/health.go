@@ -69,7 +69,7 @@ func Judge(c *Cluster) []Finding {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, ofNodes(diskFull), gone, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, unserved, ofNodes(diskFull), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -145,7 +145,7 @@ func unserved(c *Cluster) *Finding {
 // gone is a node that does not answer, and has no shards any more.
 func gone(c *Cluster) *Finding {
 	for _, n := range silent(c.Status) {
-		if n.Shards == 0 && c.Status.Quorum {
+		if n.Shards == 0 && !n.Rests && c.Status.Quorum {
 			f := &Finding{
 				Name: "node_gone", Level: Warn, Say: Called(n) + " is gone.",
 				Why:  "It has not answered" + since(c, n) + ". Start it again when you can, or let the others forget it.",
@@ -163,18 +163,50 @@ func gone(c *Cluster) *Finding {
 	return nil
 }
 
-// heldOnce are shards that lack copies which the cluster is to have.
+// rests is a node that was told to end, and has lent its shards until it is back.
+func rests(c *Cluster) *Finding {
+	st := c.Status
+	n := resting(st)
+	if n == nil || n.Shards > 0 || !st.Quorum {
+		return nil
+	}
+	f := warning("node_rests", Called(n)+" was stopped, and keeps its place.",
+		"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over.")
+	if unserved(c) == nil {
+		f.Say += " All data is served."
+	}
+	if short := uncopied(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.Copies > 1 {
+		f.Why += fmt.Sprintf(" Until then %s held only once: stop no other node.", are(short, "shard"))
+	}
+	return f
+}
+
+// resting returns a node that rests, nil if none does.
+func resting(st *session.ClusterStatus) *session.NodeStatus {
+	if i := slices.IndexFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Rests }); i >= 0 {
+		return &st.Nodes[i]
+	}
+	return nil
+}
+
+// uncopied counts the shards that no copy could take over, of the owners that count.
+func uncopied(st *session.ClusterStatus, counts func(owner *session.NodeStatus) bool) (shards int) {
+	for i := range st.Shards {
+		if n := st.Node(st.Shards[i].Owner); n != nil && counts(n) && st.Shards[i].Up && (len(n.CopiedBy) == 0 || st.Shards[i].Bare) {
+			shards++
+		}
+	}
+	return shards
+}
+
+// heldOnce are shards that lack copies which the cluster is to have, unless they wait for a node that rests.
 func heldOnce(c *Cluster) *Finding {
 	st := c.Status
 	if st.Copies < 2 || len(up(st)) < 2 {
 		return nil
 	}
-	short := 0
-	for i := range st.Shards {
-		if n := st.Node(st.Shards[i].Owner); n != nil && st.Shards[i].Up && (len(n.CopiedBy) == 0 || st.Shards[i].Bare) {
-			short++
-		}
-	}
+	waits := resting(st) != nil
+	short := uncopied(st, func(owner *session.NodeStatus) bool { return !waits || len(owner.FilledAt) > 0 })
 	if short == 0 {
 		return nil
 	}

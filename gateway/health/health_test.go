@@ -84,6 +84,31 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
+func TestRest(t *testing.T) {
+	for _, state := range []directory.State{directory.Leaving, directory.Down} {
+		d := &directory.Directory{Slots: directory.Even(3), Copies: 2, Voters: []directory.Number{1, 2, 3}}
+		for i, name := range []string{"a", "b", "c"} {
+			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
+			m.Process = directory.Process(i + 1)
+			d.Members = append(d.Members, m)
+		}
+		d.Members[1].State, d.Members[1].Resting = state, true
+		d.Members[2].Copies[0] = directory.Copy{Member: 1, Process: 1}
+		d.Assignments = []directory.Assignment{{Owner: 1}, {Owner: 3, Lender: 2, Bare: true}, {Owner: 3}}
+		st := session.StatusOf(d)
+		for _, n := range st.Nodes {
+			if len(n.FilledAt) > 0 {
+				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.FilledAt)
+			}
+		}
+		all := Judge(&Cluster{Status: st})
+		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Why, "3 shards are held only once") {
+			t.Errorf("%s: %+v", state, all)
+		}
+	}
+}
+
 func TestVitals(t *testing.T) {
 	type node = figures.Node
 	usual := &figures.Usual{P99: figures.Range{0.5, 1}}

@@ -174,6 +174,8 @@ type Holding struct {
 	OnDisk bool  `json:"on_disk"` // it comes back with them
 	// Witness: it votes, and never has any.
 	Witness bool `json:"witness"`
+	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
+	Rests bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
 	CopiedBy []directory.Number `json:"copied_by"`
 	FilledAt []directory.Number `json:"filled_at"`
@@ -274,7 +276,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
 			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.SlotsPort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
 			StreamPort: m.StreamPort, Incarnation: m.Incarnation,
-			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness},
+			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
 		}
 		st.Nodes[i].CopiedBy, st.Nodes[i].FilledAt = copiesOf(d, m)
 		bare := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Bare }
@@ -291,15 +293,24 @@ func copiesOf(d *directory.Directory, m *directory.Member) (has, filled []direct
 	for _, c := range d.InSync(m.Number) {
 		has = append(has, c.Number)
 	}
-	if m.State == directory.Down {
+	if m.State == directory.Down || m.Resting {
 		return has, filled
 	}
 	for _, n := range placement.Partners(d.Members, m.Number, d.Copies-1) {
-		if !slices.Contains(has, n) {
+		if !slices.Contains(has, n) && fills(d, m, d.Member(n)) {
 			filled = append(filled, n)
 		}
 	}
 	return has, filled
+}
+
+// fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
+// to its lender only.
+func fills(d *directory.Directory, m, partner *directory.Member) bool {
+	due := func(a directory.Assignment) bool {
+		return a.Owner == m.Number && !a.In(partner.Process) && (a.Lender == 0 || a.Lender == partner.Number)
+	}
+	return !partner.Resting && (!m.Copied(partner) || slices.ContainsFunc(d.Assignments, due))
 }
 
 // Unreachable is the state of a node that does not answer, and that the catalog has not
