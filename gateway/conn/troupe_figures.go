@@ -146,8 +146,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	limits, s := srv.Limits.Load(), &srv.Samples
 	_, unsent := s.Buffers()
 	return figures.Vitals{
-		Import: srv.Importer.Figures(),
-		Trend:  s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
+		Import: srv.Importer.Figures(), FewCopies: session.FewCopies(srv, limits),
+		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
 		CertEnds: s.CertEnds.Load(), Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),

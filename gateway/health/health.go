@@ -69,7 +69,7 @@ func Judge(c *Cluster) []Finding {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, ofNodes(diskFull), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, unserved, ofNodes(diskFull), ofNodes(fewCopies), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 

@@ -121,6 +121,7 @@ func TestVitals(t *testing.T) {
 		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has not read 20 MB":        func(n *node) { n.Vitals.Unsent = 20e6 },
 		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.Silence = true, "disk_full:200" },
+		"Writes are refused":        func(n *node) { n.Vitals.FewCopies = true },
 		"is 85 % full":              func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "disk:100 slow:200" },
 		"Nothing new needs you":     func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "slow:1 disk:200" },
 		"takes 300 ms to sync":      func(n *node) { n.Vitals.Sync = 300 },

@@ -103,6 +103,14 @@ func diskFull(p *patient) *Finding {
 		Why: "Reads are answered. Make room on that disk, and writes go on by themselves."}
 }
 
+func fewCopies(p *patient) *Finding {
+	if !p.Vitals.FewCopies {
+		return nil
+	}
+	return &Finding{Name: "few_copies", Level: Bad, Say: "Writes are refused: some keys have fewer copies than min-replicas-to-write asks for.",
+		Why: "Reads are answered. That setting does not count a key's owner, so it must be less than copies, and than the number of nodes that are up."}
+}
+
 func disk(p *patient) *Finding {
 	if p.Vitals.Disk <= fullShare || p.Vitals.DiskFull {
 		return nil

@@ -97,11 +97,14 @@ func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
 		return errDiskFull
 	case l.CannotSave:
 		return errCannotSave
-	case int(srv.admission.spare.Load()) < l.MinReplicas:
+	case FewCopies(srv, l):
 		return errNoReplicas
 	}
 	return ""
 }
+
+// FewCopies tells whether some keys have fewer copies than min-replicas-to-write asks for.
+func FewCopies(srv *Server, l *Limits) bool { return int(srv.admission.spare.Load()) < l.MinReplicas }
 
 // scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
 // room is decided then for all that it does.
