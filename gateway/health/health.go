@@ -124,8 +124,10 @@ func unserved(c *Cluster) *Finding {
 		}
 		since := Called(n) + " stopped answering" + ago(c, n) + "."
 		switch {
-		case len(n.CopiedBy) > 0:
+		case heirs(st, n) != "":
 			since += " " + heirs(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
+		case len(n.CopiedBy) > 0:
+			since += " No node that has a copy of its keys answers either."
 		case st.Node(n.StoredAt) != nil:
 			since += " Start it again. If it is lost, " + Called(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
 			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Go on with the copy"

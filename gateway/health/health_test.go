@@ -51,10 +51,11 @@ func TestJudge(t *testing.T) {
 			}
 		}, Well,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
-		"each key once":     {1, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
-		"died, with a copy": {2, die, Bad, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":     {1, die, Bad, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
-		"died, with a disk": {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Bad, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"each key once":       {1, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
+		"died, with a copy":   {2, die, Bad, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
+		"died, without":       {1, die, Bad, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
+		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Bad, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Bad, []string{"No node that has a copy"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			die(st)
 			st.Nodes[1].Shards = 0

@@ -69,11 +69,11 @@ func up(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	return nodes
 }
 
-// heirs names the nodes that have a copy of what n has.
+// heirs names the nodes that have a copy of what n has, and answer.
 func heirs(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var all []*session.NodeStatus
 	for _, number := range n.CopiedBy {
-		if c := st.Node(number); c != nil {
+		if c := st.Node(number); c != nil && c.State != session.Unreachable {
 			all = append(all, c)
 		}
 	}
