@@ -1,6 +1,8 @@
 package robustness
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -18,5 +20,25 @@ func TestLentShardsSurvive(t *testing.T) {
 	c.settle(c.nodes...)
 	if got, err := c.nodes[0].client(1).DBSize(t.Context()).Result(); err != nil || got != keys+1 {
 		t.Errorf("%d keys of %d are left (%v)", got, keys+1, err)
+	}
+}
+
+// TestLentShardsAreHandedOn: while a node rests, the one that has its shards is told to end too. The others serve all keys then.
+func TestLentShardsAreHandedOn(t *testing.T) {
+	t.Parallel()
+	const keys = 1000
+	c := keptTwice(t, 5, keys)
+	st := c.nodes[0].view()
+	heir := st.Node(st.Node(st.Self).CopiedBy[0]).Name
+	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == heir })
+	c.nodes[0].terminate()
+	c.nodes[at].terminate()
+	if got := c.nodes[at%4+1].order("DBSIZE"); got != fmt.Sprint(keys) {
+		t.Errorf("%s keys of %d are served", got, keys)
+	}
+	c.start(c.nodes[0], c.nodes[at])
+	c.settle(c.nodes...)
+	if got := c.nodes[0].order("DBSIZE"); got != fmt.Sprint(keys) {
+		t.Errorf("%s keys of %d are left", got, keys)
 	}
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -111,14 +112,19 @@ func returnPatience(s *State) int64 {
 	return directory.DefaultReplaceAfter
 }
 
-// rests ends the rests of members that do not come back, and makes another one lead the catalog than one that rests.
+// borrowerLeaves tells whether a member is to end, or is drained, that has shards which m has lent. It can hand them on only as its own.
+func borrowerLeaves(s *State, m *Member) bool {
+	return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Lender == m.Number && s.ByNumber(p.Owner).State == directory.Leaving })
+}
+
+// rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
 func (c *Controller) rests(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
 		if !m.Resting {
 			continue
 		}
-		if since, down := c.downSince[m.RaftID]; down && v.Now-since >= 1000*returnPatience(s) {
+		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*returnPatience(s) || borrowerLeaves(s, m)) {
 			actions = append(actions, Propose{NewRest(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
 		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {
