@@ -109,6 +109,14 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	}
 }
 
+// TestFrailty: a node without a folder does not come back with its vote, so nobody is told to wait for that.
+func TestFrailty(t *testing.T) {
+	nodes, _ := members(t, 2)
+	if got := gateway.Frailty(nodes[0]); !strings.Contains(got, "cluster recover") {
+		t.Error(got)
+	}
+}
+
 // TestMembers: three nodes that were told of each other are one Redis; each knows how
 // all are, settings reach all, and one that leaves takes nothing with it.
 func TestMembers(t *testing.T) {

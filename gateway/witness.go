@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -47,8 +48,12 @@ func Frailty(g *Gateway) string {
 	if len(d.Voters) == 1 && d.Member(d.Voters[0]) != nil {
 		needed = d.Member(d.Voters[0]).Name
 	}
-	return fmt.Sprintf("Two nodes cannot do without each other: if %s dies, the other one serves no keys until it is back; "+
-		"start a third node, or `troupe --witness` on any third machine.", needed)
+	until := "it is back"
+	if slices.ContainsFunc(d.Members, func(m directory.Member) bool { return m.Disk == 0 && slices.Contains(d.Voters, m.Number) }) {
+		until = "you say `troupe cluster recover`" // its vote ends with its process
+	}
+	return fmt.Sprintf("Two nodes cannot do without each other: if %s dies, the other one serves no keys until %s; "+
+		"start a third node, or `troupe --witness` on any third machine.", needed, until)
 }
 
 // witnesses tells whether this node is one.
