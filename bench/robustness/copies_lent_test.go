@@ -23,21 +23,28 @@ func TestLentShardsSurvive(t *testing.T) {
 	}
 }
 
-// TestLentShardsAreHandedOn: while a node rests, the one that has its shards is told to end too. The others serve all keys then.
-func TestLentShardsAreHandedOn(t *testing.T) {
+// TestNeighboursAreStopped: a node and its partner are told to end, in either order. The others serve all keys then.
+func TestNeighboursAreStopped(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
 	c := keptTwice(t, 5, keys)
-	st := c.nodes[0].view()
-	heir := st.Node(st.Node(st.Self).CopiedBy[0]).Name
-	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == heir })
-	c.nodes[0].terminate()
-	c.nodes[at].terminate()
-	if got := c.nodes[at%4+1].order("DBSIZE"); got != fmt.Sprint(keys) {
-		t.Errorf("%s keys of %d are served", got, keys)
+	for _, partnerFirst := range []bool{false, true} {
+		st := c.nodes[0].view()
+		partner := st.Node(st.Node(st.Self).CopiedBy[0]).Name
+		at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == partner })
+		two := []*node{c.nodes[0], c.nodes[at]}
+		if partnerFirst {
+			slices.Reverse(two)
+		}
+		two[0].terminate()
+		two[1].terminate()
+		if got := c.nodes[at%4+1].order("DBSIZE"); got != fmt.Sprint(keys) {
+			t.Errorf("%s keys of %d are served", got, keys)
+		}
+		c.start(two...)
+		c.settle(c.nodes...)
+		c.inSync(c.nodes...)
 	}
-	c.start(c.nodes[0], c.nodes[at])
-	c.settle(c.nodes...)
 	if got := c.nodes[0].order("DBSIZE"); got != fmt.Sprint(keys) {
 		t.Errorf("%s keys of %d are left", got, keys)
 	}

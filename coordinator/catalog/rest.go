@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -112,9 +113,20 @@ func returnPatience(s *State) int64 {
 	return directory.DefaultReplaceAfter
 }
 
-// borrowerLeaves tells whether a member is to end, or is drained, that has shards which m has lent. It can hand them on only as its own.
-func borrowerLeaves(s *State, m *Member) bool {
-	return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Lender == m.Number && s.ByNumber(p.Owner).State == directory.Leaving })
+// holdsUp tells whether the rest of m keeps another member from handing its shards over, which a third one could take. Lent shards
+// are handed on only as one's own, and a member that is to rest needs a partner that is there.
+func holdsUp(s *State, m *Member) bool {
+	members := listed(s)
+	away := func(n directory.Number) bool { return s.ByNumber(n).Resting }
+	stuck := func(o directory.Member) bool {
+		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
+			return false
+		}
+		partners := placement.Partners(members, o.Number, s.Copies()-1)
+		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == o.Number && p.Lender == m.Number }) ||
+			o.Resting && slices.Contains(partners, m.Number) && len(slices.DeleteFunc(partners, away)) == 0
+	}
+	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
 }
 
 // rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
@@ -124,7 +136,7 @@ func (c *Controller) rests(s *State, v View) (actions []Action) {
 		if !m.Resting {
 			continue
 		}
-		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*returnPatience(s) || borrowerLeaves(s, m)) {
+		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*returnPatience(s) || holdsUp(s, m)) {
 			actions = append(actions, Propose{NewRest(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
 		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {
