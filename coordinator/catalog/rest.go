@@ -2,9 +2,11 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -111,14 +113,30 @@ func returnPatience(s *State) int64 {
 	return directory.DefaultReplaceAfter
 }
 
-// rests ends the rests of members that do not come back, and makes another one lead the catalog than one that rests.
+// holdsUp tells whether the rest of m keeps another member from handing its shards over, which a third one could take. Lent shards
+// are handed on only as one's own, and a member that is to rest needs a partner that is there.
+func holdsUp(s *State, m *Member) bool {
+	members := listed(s)
+	away := func(n directory.Number) bool { return s.ByNumber(n).Resting }
+	stuck := func(o directory.Member) bool {
+		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
+			return false
+		}
+		partners := placement.Partners(members, o.Number, s.Copies()-1)
+		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == o.Number && p.Lender == m.Number }) ||
+			o.Resting && slices.Contains(partners, m.Number) && len(slices.DeleteFunc(partners, away)) == 0
+	}
+	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
+}
+
+// rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
 func (c *Controller) rests(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
 		if !m.Resting {
 			continue
 		}
-		if since, down := c.downSince[m.RaftID]; down && v.Now-since >= 1000*returnPatience(s) {
+		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*returnPatience(s) || holdsUp(s, m)) {
 			actions = append(actions, Propose{NewRest(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
 		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {

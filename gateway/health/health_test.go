@@ -51,10 +51,11 @@ func TestJudge(t *testing.T) {
 			}
 		}, Well,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
-		"each key once":     {1, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
-		"died, with a copy": {2, die, Bad, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":     {1, die, Bad, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
-		"died, with a disk": {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Bad, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"each key once":       {1, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
+		"died, with a copy":   {2, die, Bad, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
+		"died, without":       {1, die, Bad, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
+		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Bad, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Bad, []string{"No node that has a copy"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			die(st)
 			st.Nodes[1].Shards = 0
@@ -84,6 +85,31 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
+func TestRest(t *testing.T) {
+	for _, state := range []directory.State{directory.Leaving, directory.Down} {
+		d := &directory.Directory{Slots: directory.Even(3), Copies: 2, Voters: []directory.Number{1, 2, 3}}
+		for i, name := range []string{"a", "b", "c"} {
+			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
+			m.Process = directory.Process(i + 1)
+			d.Members = append(d.Members, m)
+		}
+		d.Members[1].State, d.Members[1].Resting = state, true
+		d.Members[2].Copies[0] = directory.Copy{Member: 1, Process: 1}
+		d.Assignments = []directory.Assignment{{Owner: 1}, {Owner: 3, Lender: 2, Bare: true}, {Owner: 3}}
+		st := session.StatusOf(d)
+		for _, n := range st.Nodes {
+			if len(n.FilledAt) > 0 {
+				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.FilledAt)
+			}
+		}
+		all := Judge(&Cluster{Status: st})
+		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Why, "3 shards are held only once") {
+			t.Errorf("%s: %+v", state, all)
+		}
+	}
+}
+
 func TestVitals(t *testing.T) {
 	type node = figures.Node
 	usual := &figures.Usual{P99: figures.Range{0.5, 1}}
@@ -96,6 +122,7 @@ func TestVitals(t *testing.T) {
 		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has not read 20 MB":        func(n *node) { n.Vitals.Unsent = 20e6 },
 		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.Silence = true, "disk_full:200" },
+		"Writes are refused":        func(n *node) { n.Vitals.FewCopies = true },
 		"is 85 % full":              func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "disk:100 slow:200" },
 		"Nothing new needs you":     func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "slow:1 disk:200" },
 		"takes 300 ms to sync":      func(n *node) { n.Vitals.Sync = 300 },
