@@ -269,7 +269,7 @@ func (l *link) acked(received, position uint64) uint64 {
 }
 
 // silent counts a tick, and tells follow if the partner has been silent for too long. suspected: gossip suspects that it is
-// down.
+// down, or its machine acknowledges no packets.
 func (l *link) silent(suspected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -294,8 +294,8 @@ func (l *link) silent(suspected bool) {
 	}
 }
 
-// How many ticks a partner may be silent while it has something to acknowledge: maxSilence if gossip suspects that it is down,
-// but three times as long as it has needed lately, as on a busy machine; maxBusySilence at most, and if gossip does not. Bytes
+// How many ticks a partner may be silent while it has something to acknowledge: maxSilence if it is suspected to be down,
+// but three times as long as it has needed lately, as on a busy machine; maxBusySilence at most, and if it is not suspected. Bytes
 // count, not records: a large value takes long. Ticks count, not time: this node may have stood still itself.
 const (
 	maxSilence     = 3

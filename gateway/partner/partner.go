@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/standby"
 )
 
@@ -86,7 +87,7 @@ func (o *partner) stir() {
 
 func (o *partner) tick() {
 	if l := o.link.Load(); l != nil {
-		l.silent(o.p.o.Suspected(o.at.Member))
+		l.silent(o.p.o.Suspected(o.at.Member) || netloop.Unanswered(l.sock))
 	}
 }
 

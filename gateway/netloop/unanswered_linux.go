@@ -1,0 +1,35 @@
+package netloop
+
+import (
+	"crypto/tls"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Unanswered tells whether the system has had to send again what was written to a wire, and still has no acknowledgement. Then the other machine is gone, or
+// the way there is: one that is only busy, or whose process stands still, acknowledges. It takes 200 ms at least to find that out.
+func Unanswered(w Wire) (is bool) {
+	look := func(fd uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		is = err == nil && info.Retransmits > 0
+	}
+	switch w := w.(type) {
+	case *socket:
+		w.using.RLock()
+		defer w.using.RUnlock()
+		if w.fd != 0 {
+			look(uintptr(w.fd))
+		}
+	case plain:
+		if c, ok := w.Conn.(*tls.Conn); ok {
+			w.Conn = c.NetConn()
+		}
+		if c, ok := w.Conn.(syscall.Conn); ok {
+			if raw, err := c.SyscallConn(); err == nil {
+				_ = raw.Control(look) // it is closed
+			}
+		}
+	}
+	return is
+}

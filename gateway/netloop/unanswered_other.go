@@ -1,0 +1,6 @@
+//go:build !linux
+
+package netloop
+
+// Unanswered is false where the system is not asked whether it has had to send again what was written to a wire.
+func Unanswered(Wire) bool { return false }

@@ -1,0 +1,58 @@
+package partner
+
+import (
+	"net"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/netloop"
+)
+
+// A partner whose machine does not even acknowledge packets is dropped as early as one that gossip suspects. One that only does not read is not.
+func TestSilentMachine(t *testing.T) {
+	p := newPair(t, 0)
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ours, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ours.Close()
+	theirs, err := listener.AcceptTCP()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer theirs.Close()
+	l, o := newLink(ours), &partner{p: &Partners{o: p.owner.o}}
+	defer l.fail(errClosed)
+	o.p.o.Suspected, l.gates = nobody, true
+	o.link.Store(l)
+	dropped := func() bool {
+		for range maxSilence + 1 {
+			o.tick()
+		}
+		return len(l.quiet) > 0
+	}
+	if l.Add([]byte{frameAsk}); dropped() {
+		t.Fatal("a partner that is busy is dropped")
+	}
+	l.silence = 0
+	raw, _ := theirs.SyscallConn()
+	_ = raw.Control(func(fd uintptr) { // a filter that lets no packet through
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}})
+	})
+	if err != nil {
+		t.Skip("packets cannot be dropped here: ", err)
+	}
+	l.Add([]byte{frameAsk})
+	if p.until("the system sends again", func() bool { return netloop.Unanswered(l.sock) }); !dropped() {
+		t.Error("it is waited for")
+	}
+}
+
+func nobody(directory.Number) bool { return false }
