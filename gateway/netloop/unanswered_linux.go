@@ -1,7 +1,7 @@
 package netloop
 
 import (
-	"crypto/tls"
+	"net"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -14,21 +14,20 @@ func Unanswered(w Wire) (is bool) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		is = err == nil && info.Retransmits > 0
 	}
+	var below net.Conn
 	switch w := w.(type) {
 	case *socket:
 		w.using.RLock()
 		defer w.using.RUnlock()
-		if w.fd != 0 {
+		if below = w.below; below == nil && w.fd != 0 {
 			look(uintptr(w.fd))
 		}
 	case plain:
-		if c, ok := w.Conn.(*tls.Conn); ok {
-			w.Conn = c.NetConn()
-		}
-		if c, ok := w.Conn.(syscall.Conn); ok {
-			if raw, err := c.SyscallConn(); err == nil {
-				_ = raw.Control(look) // it is closed
-			}
+		below = beneath(w.Conn)
+	}
+	if c, ok := below.(syscall.Conn); ok {
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(look) // it fails if the connection is closed
 		}
 	}
 	return is

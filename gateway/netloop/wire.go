@@ -23,7 +23,7 @@ type Wire interface {
 func NewWire(sock net.Conn) Wire {
 	if s, ok := sock.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
-			w := &socket{}
+			w := &socket{below: beneath(sock)}
 			closed := raw.Control(func(fd uintptr) { w.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
 			if closed == nil && err == nil {
 				return w
@@ -31,6 +31,18 @@ func NewWire(sock net.Conn) Wire {
 		}
 	}
 	return plain{sock}
+}
+
+// beneath returns the connection over which an encrypted one goes, nil if sock is no such one.
+func beneath(sock net.Conn) net.Conn {
+	encrypted, ok := sock.(interface{ NetConn() net.Conn })
+	if !ok {
+		return nil
+	}
+	if c, ok := encrypted.NetConn().(*carrier); ok {
+		return c.Conn
+	}
+	return encrypted.NetConn()
 }
 
 // plain is a connection that is no socket, as an encrypted one.
@@ -44,7 +56,8 @@ func (p plain) HangUp() { p.Close() }
 // the loop that reads it.
 type socket struct {
 	using sync.RWMutex
-	fd    int // 0: closed
+	fd    int      // 0: closed
+	below net.Conn // see beneath
 }
 
 func (s *socket) Try(b []byte) (n int, err error) {

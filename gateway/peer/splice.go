@@ -11,7 +11,8 @@ import (
 // plain returns a connection for c that a driver can read while others write to it (netloop.Wire). That is c itself or, if c is
 // encrypted and the driver has event loops, one end of a socket pair: two goroutines copy between its other end and c.
 func (n *Net) plain(c net.Conn) (net.Conn, error) {
-	if _, encrypted := c.(*tls.Conn); !encrypted || n.shared {
+	outer, encrypted := c.(*tls.Conn)
+	if !encrypted || n.shared {
 		return c, nil
 	}
 	near, far, err := netloop.Pair()
@@ -27,8 +28,20 @@ func (n *Net) plain(c net.Conn) (net.Conn, error) {
 	// Wait does not wait for them: the link is a partner's, which ends after the net.
 	go carry(far, c)
 	go carry(c, far)
+	if end, ok := near.(*net.UnixConn); ok {
+		return spliced{end, outer}, nil
+	}
 	return near, nil
 }
+
+// spliced is the end of a socket pair that stands for an encrypted connection.
+type spliced struct {
+	*net.UnixConn
+	outer *tls.Conn
+}
+
+// NetConn is that of tls.Conn, for netloop.Unanswered.
+func (s spliced) NetConn() net.Conn { return s.outer.NetConn() }
 
 // ServeTLS accepts connections of peers on l until the net is closed.
 func (n *Net) ServeTLS(l net.Listener) {
