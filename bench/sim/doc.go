@@ -43,6 +43,9 @@
 //   - A member that is started anew while its old process lives (twin.go).
 //   - Planned stops by the product's catalog and standbys, also while shards move (lend.go). The next process has no disk.
 //   - Processes that say they are of an older version, which lacks commands and levels of the catalog (version.go).
+//   - Wall clocks that are set forth and back by up to an hour, and machines that stand still with all of their clocks (clocks.go). A shard's time is
+//     not checked after a jump. Reads at a machine that has just woken may be stale, and nothing else.
+//   - Partners without room, which get no copy or lose theirs.
 //
 // # What is checked
 //
@@ -75,7 +78,7 @@
 // (audit.go). The log ends no earlier than it was safe, and checkpoints and log give each shard the digest that it had at that position.
 // A flipped bit is reported or does no harm, but in the last frames, where it looks like a torn end.
 //
-// The limits of held output and of queues are not checked here: the gates and links that have them are imitations.
+// The limits of held output and of queues are not checked here: the gates and links that have them are imitations. A partner carries out at once what it gets.
 //
 // At the end all faults are over. Then every client has one reply to each call, and in
 // good time no lock, journal, participant or decision is left.
@@ -90,6 +93,5 @@
 //
 // -seed is the first of them, and -on goes on after one has failed. A single one that fails tells what happens in it with
 // -seeds 1 -tell. A seed that has found a defect is kept in testdata/seeds.txt and is
-// always run, also with Options.Plain, by which those of before there were groups go on
-// as they did.
+// always run, though later changes give it another course.
 package sim
