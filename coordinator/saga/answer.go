@@ -181,7 +181,7 @@ func (c *Coordinator) voting() bool {
 
 // aborted is when all have answered who were told to abort.
 func (c *Coordinator) aborted() {
-	if i := c.links.at(c.where.Self); i >= 0 && c.links[i].reached && c.links[i].kind != engine.OrderAbort {
+	if i := c.links.unaborted(c.where.Self); i >= 0 {
 		if !c.voting() || !c.links.promised(c.env.directory()) {
 			c.sendEnd(i, engine.OrderAbort)
 			return

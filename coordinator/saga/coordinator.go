@@ -153,6 +153,11 @@ func (c *Coordinator) proceed() {
 		if c.over && c.phase < committing {
 			c.abort()
 		}
+		if c.phase == aborting && c.refused { // the participant here must not say yes to one that missed the no
+			if i := c.links.unaborted(c.where.Self); i >= 0 {
+				c.sendEnd(i, engine.OrderAbort)
+			}
+		}
 		if c.waiting > 0 {
 			return
 		}

@@ -98,3 +98,11 @@ func (m *memory) keep(a *engine.Answer) (out []byte, ends []int) {
 	m.replies, m.ends = append(m.replies, a.Out...), append(m.ends, a.Ends...)
 	return m.replies[n:len(m.replies):len(m.replies)], m.ends[k:len(m.ends):len(m.ends)]
 }
+
+// unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
+func (list links) unaborted(to directory.Number) int {
+	if i := list.at(to); i >= 0 && list[i].reached && list[i].kind != engine.OrderAbort {
+		return i
+	}
+	return -1
+}
