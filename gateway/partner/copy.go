@@ -313,6 +313,8 @@ func (c *copied) freeze() bool {
 func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
 	all = map[int]replay.Shard{}
 	c.with(func() {
+		var note []byte // the owner's log says so too, but that may never come
+		defer func() { keeper{c.p}.write(c, note, false) }()
 		for _, n := range shards {
 			var one replay.Shard
 			if one, err = c.standby.Hand(n); err != nil {
@@ -320,6 +322,8 @@ func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
 			}
 			if one.KS != nil {
 				all[n] = one
+				note = binary.LittleEndian.AppendUint32(note, handedBytes)
+				note = binary.LittleEndian.AppendUint32(append(note, frameHanded), uint32(n))
 			}
 		}
 	})

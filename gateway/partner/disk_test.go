@@ -121,6 +121,33 @@ func TestHandedStaysOnDisk(t *testing.T) {
 	}
 }
 
+// TestHandedWithoutLastRecord: the link may end before the owner's log says that a shard has left. The next process finds it all the same.
+func TestHandedWithoutLastRecord(t *testing.T) {
+	dir := t.TempDir()
+	p := newPair(t, 1, onDisk(dir))
+	p.work(1000)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.node.Conclude(true)
+	p.settle()
+	handed, err := p.partner.Hand(1, []int{0})
+	if err != nil || handed[0].KS == nil {
+		t.Fatal("the shard is not handed over: ", err)
+	}
+	defer handed[0].KS.Close()
+	p.partner.Stop()
+	o := Origins{Dir: dir, Logger: slog.Default()}
+	defer o.Close()
+	ks := o.Former(0, 1)
+	if ks == nil {
+		t.Fatal("the next process does not find the shard")
+	}
+	defer ks.Close()
+	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
+		t.Error(d)
+	}
+}
+
 // TestNewestOrigin: a shard may be in the copies of several processes that had it one after the other. The last one's data counts.
 func TestNewestOrigin(t *testing.T) {
 	at := func(epoch uint64) map[int]replay.Shard {

@@ -58,6 +58,8 @@ func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
 		for b := range frames(piece) {
 			if len(b) > 0 && b[0] == frameAnew {
 				l.Anew()
+			} else if len(b) == handedBytes && b[0] == frameHanded {
+				l.Handed(int(binary.LittleEndian.Uint32(b[1:])))
 			} else if len(b) > 0 && b[0] < frameAsk {
 				if err := l.Frame(b); err != nil {
 					return err

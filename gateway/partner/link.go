@@ -38,8 +38,12 @@ const (
 	frameFree
 	// frameFollowed asks for the epoch of the last directory that the partner has followed: 8 bytes too.
 	frameFollowed
+	// frameHanded is in the files of a copy only: this node has taken the shard whose number follows (4 bytes), as it is there.
+	frameHanded
 
 	ackBytes = lengthBytes + 1 + 16
+	// handedBytes is the length of a frameHanded.
+	handedBytes = 1 + 4
 	// maxAnswer bounds frames from the partner.
 	maxAnswer = 2 * maxTail
 )

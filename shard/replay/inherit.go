@@ -34,6 +34,14 @@ func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position 
 	from.Close()
 }
 
+// Handed does to a shard what Take has done, but keeps its data as that of one which was given away.
+func Handed(r *Replay, n int) {
+	if s := r.shards[n]; s != nil && s.data != nil {
+		r.drop(n, &s.parted)
+		s.parted, s.data, s.missing = s.data, nil, true
+	}
+}
+
 // Peek returns a shard as End would, but without its data. It is the zero value if End would return none.
 func Peek(r *Replay, n int) Shard {
 	switch s := r.shards[n]; {

@@ -109,6 +109,13 @@ func (l *Loader) Anew() {
 	}
 }
 
+// Handed notes that the owner has given a shard away, as it is now.
+func (l *Loader) Handed(n int) {
+	if !l.over {
+		replay.Handed(l.s.log, n)
+	}
+}
+
 // Frame carries out a frame. Nobody may use its memory any more.
 func (l *Loader) Frame(b []byte) error {
 	f, err := parse(b)
