@@ -49,3 +49,29 @@ func TestNeighboursAreStopped(t *testing.T) {
 		t.Errorf("%s keys of %d are left", got, keys)
 	}
 }
+
+// TestShardsThatCameBackSurvive: a node has just got back what it has lent, and has no checkpoints of that yet, when all are killed.
+func TestShardsThatCameBackSurvive(t *testing.T) {
+	t.Parallel()
+	const keys = 100_000
+	c := keptTwice(t, 3, keys)
+	back := c.nodes[0]
+	back.terminate()
+	c.start(back)
+	for end := time.Now().Add(hangLimit); ; time.Sleep(time.Millisecond) {
+		if st := back.view(); st.Node(st.Self).Shards > 0 {
+			break
+		} else if time.Now().After(end) {
+			t.Fatal("the shards do not come back")
+		}
+	}
+	back.order("DBSIZE") // they have opened
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	c.start(c.nodes...)
+	c.settle(c.nodes...)
+	if got := back.order("DBSIZE"); got != fmt.Sprint(keys) {
+		t.Errorf("%s keys of %d are left", got, keys)
+	}
+}

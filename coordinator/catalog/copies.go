@@ -16,7 +16,8 @@ const Level = 7
 // LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
 const LevelOfPatches = 6
 
-// LevelOfRoom is the first one at which partners are asked whether they have room for a copy, and which directory they have followed.
+// LevelOfRoom is the first one at which partners are asked whether they have room for a copy, which directory they have followed,
+// and what their disks lack.
 const LevelOfRoom = 7
 
 // levelOfWitnesses is the first one at which a member can be a witness.

@@ -226,6 +226,9 @@ func (c *copied) frame(b []byte) error {
 		case frameFollowed:
 			c.tell(binary.LittleEndian.AppendUint64(nil, c.p.followedEpoch()))
 			return nil
+		case frameUnsaved:
+			c.tell(binary.LittleEndian.AppendUint64(nil, keeper{c.p}.unsaved(c)))
+			return nil
 		case frameFree:
 			return errFull
 		case frameRecall:

@@ -122,6 +122,9 @@ func (k keeper) check(c *copied, err error) {
 func (k keeper) run() {
 	for synced := time.Now(); sleep(k.ctx, keepEvery); {
 		d := k.o.Where.Load()
+		for _, c := range k.borrowers(d) {
+			k.save(c, d)
+		}
 		for _, c := range k.counted(d) {
 			c.mu.Lock()
 			due, was := k.due(c), c.disk
@@ -162,6 +165,28 @@ func (k keeper) counted(d *directory.Directory) (all []*copied) {
 		}
 	}
 	return all
+}
+
+// borrowers returns the copies of processes that are to give shards back to this node. They wait until these are in the files.
+func (k keeper) borrowers(d *directory.Directory) (all []*copied) {
+	for i := range d.Members {
+		m := &d.Members[i]
+		lent := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Lender != 0 && a.Lender == d.Self }
+		if c := k.copyOf(m.Process); c != nil && slices.ContainsFunc(d.Assignments, lent) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// unsaved returns how many shards of a copy its files lack, 0 if it has no files. The copy's goroutine calls it.
+func (k keeper) unsaved(c *copied) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.disk.files == nil {
+		return 0
+	}
+	return uint64(standby.Unsaved(c.standby))
 }
 
 // whole tells whether a copy has all shards of its owner.

@@ -101,6 +101,9 @@ func (o *partner) giveBack(ctx context.Context, l *link) error {
 		if _, err := o.fill(ctx, l); err != nil {
 			return err
 		}
+		if err := saved(ctx, o, l); err != nil {
+			return err
+		}
 		if err := o.handOver(ctx, l, lent, false); l.why() != nil || ctx.Err() != nil {
 			return errors.Join(err, l.why())
 		} else if err != nil {
@@ -146,6 +149,18 @@ func followed(ctx context.Context, o *partner, l *link) error {
 		if epoch, err := l.askNumber(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
 			return err
 		}
+	}
+	return nil
+}
+
+// saved returns once the files of a lender's copy have all its shards. Those that it has lent began with what it had in its memory, so
+// its next process would not find them, if this one ended before it has checkpoints.
+func saved(ctx context.Context, o *partner, l *link) error {
+	for d := o.p.o.Where.Load(); d.Level >= catalog.LevelOfRoom && len(lentBy(d, o.at.Member)) > 0; d = o.p.o.Where.Load() {
+		if left, err := l.askNumber(ctx, frameUnsaved); err != nil || left == 0 {
+			return err
+		}
+		sleep(ctx, lookAgain)
 	}
 	return nil
 }

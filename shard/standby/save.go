@@ -64,6 +64,16 @@ func (s *Standby) Save() (frame []byte, err error) {
 	return frame, s.err
 }
 
+// Unsaved returns how many shards Save has still to save.
+func Unsaved(s *Standby) (count int) {
+	for n, epoch := range s.log.Has() { // the order has no effect
+		if s.log.Data(n, epoch).Unsaved {
+			count++
+		}
+	}
+	return count
+}
+
 // beginSaving returns the first frame of a shard that is not on the disk, nil: all are.
 func (s *Standby) beginSaving() (frame []byte, err error) {
 	s.endSaving()
