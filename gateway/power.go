@@ -187,6 +187,21 @@ func (s *storage) Restart() catalog.Restart {
 	return catalog.Restart{Stored: partner.Stored(filepath.Join(s.dir, copiesDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
 }
 
+// Handed implements cluster.Disk.
+func (s *storage) Handed(by directory.Process, epochs map[int]uint64) error {
+	all, err := partner.Handed(filepath.Join(s.dir, copiesDir), by, epochs)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, d := range all { // the order has no effect
+		if old, ok := s.found.Shards[i]; ok {
+			old.KS.Close()
+		}
+		s.log.Bring(i, d.Epoch, d.KS)
+		s.found.Shards[i] = d
+	}
+	return errors.Join(err, s.sync())
+}
+
 // Rewind implements cluster.Disk. It reads all data again.
 func (s *storage) Rewind(position uint64) error {
 	s.mu.Lock()

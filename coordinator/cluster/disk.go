@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,6 +30,56 @@ func kept(c *Cluster) (all []directory.Kept) {
 			}
 		}
 	})
+	return all
+}
+
+// readPatience is how long a node that starts waits for a leader of the catalog, each time that it asks to join. One that was removed hears of none.
+const readPatience = time.Second
+
+// caughtUp tells whether this node has all entries of the catalog so far.
+func caughtUp(ctx context.Context, c *Cluster) bool {
+	read := func(patience time.Duration) bool {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return c.raft().ReadIndex(ctx) == nil
+	}
+	return read(readPatience) || c.raft().Status().Leader != 0 && read(proposePatience)
+}
+
+// claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.
+// Else they would begin empty.
+func claimHanded(ctx context.Context, c *Cluster) {
+	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.Restart().Stored) == 0 || !caughtUp(ctx, c) {
+		return
+	}
+	var all map[directory.Process]map[int]uint64
+	disk, has := c.o.Disk.ID(), c.o.Disk.Kept()
+	c.store.with(func(s *catalog.State) {
+		if m := s.ByID(c.id.ID); m != nil && m.Disk == disk && m.Incarnation != c.incarnation {
+			all = unopened(s, m.Number, has)
+		}
+	})
+	for by, epochs := range all { // the order has no effect
+		if err := c.o.Disk.Handed(by, epochs); err != nil {
+			c.o.Logger.Error("shards that were handed over to this node cannot be read from its disk", "error", err)
+		}
+	}
+}
+
+// unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.
+func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[directory.Process]map[int]uint64 {
+	all := map[directory.Process]map[int]uint64{}
+	for i := range s.Shards() {
+		a := s.Assignment(i)
+		is := func(k directory.Kept) bool { return k.Shard == i && a.IsIn(k) }
+		if a.Owner != n || !a.HandedOver() || !a.Bare || slices.ContainsFunc(has, is) {
+			continue
+		}
+		if all[a.Taken] == nil {
+			all[a.Taken] = map[int]uint64{}
+		}
+		all[a.Taken][i] = a.Epoch
+	}
 	return all
 }
 

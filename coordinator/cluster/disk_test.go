@@ -21,6 +21,8 @@ type memory struct {
 	id    uint64
 	kept  map[int]directory.Kept
 	aside int // how often it was set aside
+	// stored are the processes whose copies it has, with all shards.
+	stored []directory.Process
 }
 
 func newMemory() *memory { return &memory{id: newRaftID(), kept: map[int]directory.Kept{}} }
@@ -45,7 +47,18 @@ func (m *memory) SetAside() (string, error) {
 	return fmt.Sprint("aside-", m.aside), nil
 }
 
-func (m *memory) Restart() catalog.Restart { return catalog.Restart{} }
+func (m *memory) Restart() catalog.Restart { return catalog.Restart{Stored: m.stored} }
+
+func (m *memory) Handed(by directory.Process, epochs map[int]uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for n, epoch := range epochs {
+		if slices.Contains(m.stored, by) {
+			m.kept[n] = directory.Kept{Shard: n, Epoch: epoch}
+		}
+	}
+	return nil
+}
 
 func (m *memory) Rewind(uint64) error { return errors.ErrUnsupported }
 
@@ -147,6 +160,26 @@ func TestAllComeBack(t *testing.T) {
 		if w := was.Assignments[i]; p.Owner != w.Owner || p.Since != w.Since || p.Epoch <= w.Epoch {
 			t.Errorf("shard %d was %+v, is %+v", i, w, p)
 		}
+	}
+}
+
+// TestHandedUnopened: a node is killed while a shard is handed over to it. Its next process has that from the copy on its disk.
+func TestHandedUnopened(t *testing.T) {
+	t.Parallel()
+	g := durables(t, 3)
+	g.voters(3)
+	from := g.leader()
+	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
+	d, at := from.Directory(), to.Directory().Me()
+	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == d.Self })
+	to.stop()
+	to.o.Disk.(*memory).stored = []directory.Process{d.Me().Process}
+	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
+	if err := HandOver(within(t), from.Cluster, directory.Copy{Member: at.Number, Process: at.Process}, gift, false, func(uint64) {}); err != nil {
+		t.Skip("the node was down before it got the shard: ", err)
+	}
+	if gone := lostShards(g.start(to.o).Directory()); len(gone) > 0 {
+		t.Errorf("shards %v were lost", gone)
 	}
 }
 

@@ -136,6 +136,9 @@ var errNobody = errors.New("no member answers")
 
 // tryEnter asks once. settings are those of the cluster that it founds, or that it expects of the one it joins.
 func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) error {
+	if !found {
+		claimHanded(ctx, c)
+	}
 	at := time.Now().UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposePatience)
 	defer cancel()

@@ -125,6 +125,33 @@ func takenAt(path string) (position uint64, taken bool) {
 	return position, taken
 }
 
+// Handed returns shards from the copy of a process in a Disk.Dir, which that has handed over to an earlier process of this node. These are
+// their epochs since.
+func Handed(dir string, by directory.Process, epochs map[int]uint64) (map[int]replay.Shard, error) {
+	if !slices.Contains(Stored(dir), by) {
+		return nil, nil
+	}
+	f, l, err := loadFiles(folder(dir, by), 0)
+	if err != nil {
+		return nil, err
+	}
+	all, err := l.End(nil, true).Take()
+	if err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	defer all.Close()
+	found := map[int]replay.Shard{}
+	for _, from := range []map[int]replay.Shard{all.Parted, all.Shards} {
+		for n, epoch := range epochs { // the order has no effect
+			if s, ok := from[n]; ok && s.Epoch != 0 && s.Epoch == epoch-1 && found[n].KS == nil {
+				found[n] = replay.Shard{Epoch: epoch, KS: s.KS}
+				delete(from, n)
+			}
+		}
+	}
+	return found, f.close()
+}
+
 // Origins finds the data with which a node has taken shards over, if its process has ended before that was among its own.
 type Origins struct {
 	Dir    string // Disk.Dir
