@@ -271,7 +271,7 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 func (s *State) Before(e *Entry, v View) *Entry {
 	join, forget := e.GetJoin(), e.GetForget()
 	m := s.ByID(string(join.GetMember().GetId()) + string(forget.GetId()))
-	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 {
+	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || unclaimed(s, m, join) {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation

@@ -154,3 +154,24 @@ func TestBareUntilCovered(t *testing.T) {
 		t.Errorf("all have it: %+v", a)
 	}
 }
+
+// TestHandedFirst: shards are handed over to a process that has died, while its next one asks to join. That must look for them on its disk, before
+// they begin empty, or an heir takes over that lacks them.
+func TestHandedFirst(t *testing.T) {
+	for _, found := range []directory.Kept{{Epoch: 2}, {}} {
+		s, apply := founded(t, 1, "a", "b", "c")
+		copied(t, s, apply, "ab bc")
+		a, b := s.ByID(id("a")), s.ByID(id("b"))
+		join := NewJoin(someone("b", 2, 'b'), nil, 1)
+		join.GetJoin().Ended = 1
+		Restart{Stored: []directory.Process{a.Process}}.AddTo(join)
+		apply(NewHandOver(a, b.process(), []directory.Kept{{Epoch: 1}}, false))
+		if first, r := s.Before(join, View{}), apply(join); first != nil || r.Refused != HandedFirst {
+			t.Fatalf("first %v, then %+v", first, r)
+		}
+		Keep(join, []directory.Kept{found})
+		if r := apply(join); r.Refused == HandedFirst || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
+			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
+		}
+	}
+}

@@ -126,6 +126,9 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if m.Incarnation == 0 && len(e.GetKept()) > 0 {
 		return refuse(GivenUp)
 	}
+	if unclaimed(s, m, e) {
+		return refuse(HandedFirst)
+	}
 	first := s.heirFirst(m, e, nil)
 	if first == nil && m.Disk != 0 && m.Disk != now.Disk && s.Owned(m.Number) > 0 {
 		return refuse(DiskMissing)

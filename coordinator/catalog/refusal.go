@@ -45,6 +45,7 @@ const (
 	HasShards
 	RewindFirst
 	OthersUnheard
+	HandedFirst
 )
 
 var refusals = [...]string{
@@ -86,6 +87,7 @@ var refusals = [...]string{
 	HasShards:        "the member has shards, which a witness does not keep: drain it first",
 	RewindFirst:      "the cluster has lost its power, and the member's log must be cut off at the last mark",
 	OthersUnheard:    "it is not known yet whether the other members have lost their power too",
+	HandedFirst:      "shards were handed over to the member's last process: it must look for them on its disk",
 }
 
 func (r Refusal) Error() string {

@@ -145,3 +145,23 @@ func (c *Controller) rests(s *State, v View) (actions []Action) {
 	}
 	return actions
 }
+
+// levelOfClaims is the first one at which a member must look for shards that were handed over to its last process.
+const levelOfClaims = 7
+
+// unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
+// by a Kept without epoch and move that it has looked there in vain.
+func unclaimed(s *State, m *Member, e *troupev1.CatalogJoin) bool {
+	has := isIn(s.shards, e.GetKept())
+	for _, k := range e.GetKept() {
+		if k.GetEpoch() == 0 && k.GetMove() == 0 {
+			has[int(k.GetShard())] = true
+		}
+	}
+	for i := range s.shards {
+		if p := &s.shards[i]; p.Owner == m.Number && p.HandedOver() && p.Bare && !has[i] && stores(s, e, p.Taken) {
+			return s.level >= levelOfClaims && m.Disk == e.GetMember().GetDisk()
+		}
+	}
+	return false
+}

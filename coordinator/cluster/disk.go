@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -47,10 +48,10 @@ func caughtUp(ctx context.Context, c *Cluster) bool {
 }
 
 // claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.
-// Else they would begin empty.
-func claimHanded(ctx context.Context, c *Cluster) {
+// Else they would begin empty. It returns the shards that it has looked for. The catalog refuses a node that has not: catalog.HandedFirst.
+func claimHanded(ctx context.Context, c *Cluster) (sought []int) {
 	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.Restart().Stored) == 0 || !caughtUp(ctx, c) {
-		return
+		return nil
 	}
 	var all map[directory.Process]map[int]uint64
 	disk, has := c.o.Disk.ID(), c.o.Disk.Kept()
@@ -63,7 +64,24 @@ func claimHanded(ctx context.Context, c *Cluster) {
 		if err := c.o.Disk.Handed(by, epochs); err != nil {
 			c.o.Logger.Error("shards that were handed over to this node cannot be read from its disk", "error", err)
 		}
+		sought = slices.AppendSeq(sought, maps.Keys(epochs))
 	}
+	return sought
+}
+
+// keptAfter is kept, with the word that the disk lacks those of the sought shards which claimHanded has not found.
+func keptAfter(c *Cluster, sought []int) []directory.Kept {
+	all := kept(c)
+	c.store.with(func(s *catalog.State) {
+		for _, i := range sought {
+			a := s.Assignment(i)
+			all = slices.DeleteFunc(all, func(k directory.Kept) bool { return k.Shard == i && !a.IsIn(k) })
+			if !slices.ContainsFunc(all, func(k directory.Kept) bool { return k.Shard == i }) {
+				all = append(all, directory.Kept{Shard: i})
+			}
+		}
+	})
+	return all
 }
 
 // unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.

@@ -106,6 +106,8 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 				continue
 			case errors.Is(err, catalog.OthersUnheard):
 				news = "this machine was started anew: waiting to see whether the other nodes have ended too"
+			case errors.Is(err, catalog.HandedFirst):
+				news = "shards were handed over to this node just before it ended: looking for them on its disk"
 			case errors.Is(err, catalog.DiskMissing):
 				return diskMissing(c)
 			case errors.Is(err, catalog.MayServe):
@@ -136,8 +138,9 @@ var errNobody = errors.New("no member answers")
 
 // tryEnter asks once. settings are those of the cluster that it founds, or that it expects of the one it joins.
 func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) error {
+	var sought []int
 	if !found {
-		claimHanded(ctx, c)
+		sought = claimHanded(ctx, c)
 	}
 	at := time.Now().UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposePatience)
@@ -157,7 +160,7 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 	}
 	join := catalog.NewJoin(c.me(), c.had, at, settings...)
 	join.GetJoin().Ended = c.lastEnded()
-	catalog.Keep(join, kept(c))
+	catalog.Keep(join, keptAfter(c, sought))
 	if c.o.Disk != nil {
 		c.o.Disk.Restart().AddTo(join)
 	}
