@@ -224,7 +224,7 @@ func (c *copied) frame(b []byte) error {
 			c.tell(binary.LittleEndian.AppendUint64(nil, uint64(c.p.o.Memory.Spare())))
 			return nil
 		case frameFollowed:
-			c.tell(binary.LittleEndian.AppendUint64(nil, c.p.followedEpoch()))
+			c.tell(binary.LittleEndian.AppendUint64(nil, keeper{c.p}.settled(c)))
 			return nil
 		case frameUnsaved:
 			c.tell(binary.LittleEndian.AppendUint64(nil, keeper{c.p}.unsaved(c)))
@@ -324,7 +324,7 @@ func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
 				return
 			}
 			if one.KS != nil {
-				all[n] = one
+				all[n], c.disk.handed = one, c.disk.files != nil
 				note = binary.LittleEndian.AppendUint32(note, handedBytes)
 				note = binary.LittleEndian.AppendUint32(append(note, frameHanded), uint32(n))
 			}

@@ -45,6 +45,7 @@ type stored struct {
 	whole  uint64    // the last layout in which the files were seen to have all shards of the owner
 	saved  int64     // bytes of shards that were saved since the files began anew
 	needed int       // the files before this one can go once all shards are saved; 0: there are none
+	handed bool      // shards were handed over to this node from it
 }
 
 // keeper looks after the files of a node's copies.
@@ -187,6 +188,19 @@ func (k keeper) unsaved(c *copied) uint64 {
 		return 0
 	}
 	return uint64(standby.Unsaved(c.standby))
+}
+
+// settled returns the epoch of the last directory that the node has followed. It is 0 while only the files of a copy may have shards that were handed
+// over from it. The copy's goroutine calls it.
+func (k keeper) settled(c *copied) uint64 {
+	epoch := k.followedEpoch()
+	c.mu.Lock()
+	handed := c.disk.handed
+	c.mu.Unlock()
+	if handed && !k.o.Disk.Secured(k.o.Where.Load().Layout()) {
+		return 0
+	}
+	return epoch
 }
 
 // whole tells whether a copy has all shards of its owner.

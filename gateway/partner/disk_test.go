@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
@@ -145,6 +146,27 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 	defer ks.Close()
 	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestHandedIsNotReplaced: the owner hears that it may replace the copy only once what it has handed over is among the partner's own data on the disk.
+func TestHandedIsNotReplaced(t *testing.T) {
+	var secured atomic.Bool
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Secured = func(uint64) bool { return secured.Load() } })
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	handed, err := p.partner.Hand(1, []int{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer handed[0].KS.Close()
+	p.partner.tidy(p.where.Load())
+	l := p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load()
+	for _, want := range []uint64{0, p.where.Load().Epoch} {
+		if got, err := l.askNumber(t.Context(), frameFollowed); got != want || err != nil {
+			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
+		}
+		secured.Store(true)
 	}
 }
 

@@ -142,7 +142,7 @@ func (o *partner) handOver(ctx context.Context, l *link, list []int, lent bool) 
 	return err
 }
 
-// followed returns once the partner has followed this node's directory. Until then its copy may be all that there is of shards which were
+// followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
 // handed over to it, and must not be replaced or freed.
 func followed(ctx context.Context, o *partner, l *link) error {
 	for d := o.p.o.Where.Load(); d.Level >= catalog.LevelOfRoom; sleep(ctx, lookAgain) {

@@ -36,7 +36,7 @@ const (
 	// frameRoom asks for how many more bytes the partner has room; the frameHas that answers has 8. frameFree makes it free the copy.
 	frameRoom
 	frameFree
-	// frameFollowed asks for the epoch of the last directory that the partner has followed: 8 bytes too.
+	// frameFollowed asks for the epoch of the last directory that the partner has followed (keeper.settled): 8 bytes too.
 	frameFollowed
 	// frameHanded is in the files of a copy only: this node has taken the shard whose number follows (4 bytes), as it is there.
 	frameHanded
