@@ -32,3 +32,11 @@ func Unanswered(w Wire) (is bool) {
 	}
 	return is
 }
+
+// Abort ends a connection now, with what the system has not got across yet. After Close it would try for minutes to deliver that.
+func Abort(c *Conn) {
+	if !c.closed {
+		_ = unix.SetsockoptLinger(c.FD(), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}) // it ends in any case
+	}
+	c.Close()
+}

@@ -4,3 +4,6 @@ package netloop
 
 // Unanswered is false where the system is not asked whether it has had to send again what was written to a wire.
 func Unanswered(Wire) bool { return false }
+
+// Abort is Close where the system is not told to drop what it has not got across yet.
+func Abort(c *Conn) { c.Close() }

@@ -207,11 +207,11 @@ func (n *Net) Suspect(number directory.Number, suspected bool) {
 // Suspected tells whether a peer is suspected to be down.
 func (n *Net) Suspected(number directory.Number) bool { return n.suspected[number].Load() }
 
-// sever ends the streams to a peer.
+// sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
 func (n *Net) sever(number directory.Number) {
 	if list := n.ready[number].Load(); list != nil {
 		for _, s := range *list {
-			s.conn.Post(s.conn.Close)
+			s.conn.Post(func() { netloop.Abort(s.conn) })
 		}
 	}
 }

@@ -33,9 +33,19 @@ type serving struct {
 type caller struct {
 	from    directory.Number // 0 before its hello
 	patient *time.Timer      // until then
+	process uint64           // its incarnation
 	lanes   *lanes
 	barrier barrier
 	rides   rides
+}
+
+// outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.
+func outlived(s *serving) bool {
+	if s.from == 0 {
+		return false
+	}
+	m := s.net.env.Where.Load().Member(s.from)
+	return m != nil && m.Incarnation != s.process
 }
 
 // Open is the netloop.Opener of the port for streams.
@@ -54,6 +64,10 @@ func (n *Net) Open(c *netloop.Conn, worker any) netloop.Session {
 
 // Data implements netloop.Session.
 func (s *serving) Data(in []byte) (consumed int) {
+	if outlived(s) {
+		s.conn.Close()
+		return len(in)
+	}
 	s.now, s.fenced = time.Now().UnixMilli(), s.net.Fenced()
 	s.rides.board(s.net.Riders, s.from)
 	defer s.rest()
@@ -145,6 +159,7 @@ func (s *serving) hello(f *frame) error {
 	s.conn.W.Buf = welcome(s.conn.W.Buf, err)
 	if err == nil {
 		s.from, s.lanes, s.barrier = h.number, s.net.lanesOf(h), newBarrier(len(s.net.env.Shards))
+		s.process = h.incarnation
 		s.patient.Stop()
 		s.rides.possible = f.id >= ridersSince
 	}

@@ -1,0 +1,46 @@
+package peer
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// cut makes the system drop all packets for this end of a stream, until mend is called.
+func (r *raw) cut() (mend func()) {
+	r.t.Helper()
+	sock, err := r.Conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	_ = sock.Control(func(fd uintptr) {
+		nothing := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, nothing)
+	})
+	if err != nil {
+		r.t.Skip("packets cannot be dropped here: ", err)
+	}
+	return func() {
+		_ = sock.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) })
+	}
+}
+
+// A write that was given up as its peer was cut off does not arrive when the way is back. It would undo what was written since.
+func TestGivenUpWriteDoesNotComeLater(t *testing.T) {
+	n, _, r, _ := withPuppet(t, options{})
+	a, mend := newAsking(t), r.cut()
+	n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "old"))
+	n.on(func() {}) // the turn is over that has sent it
+	n.net.Suspect(2, true)
+	if o := a.next(); o.what != "unknown" {
+		t.Fatal(o)
+	}
+	mend()
+	// a machine that has forgotten the stream says so only when it gets something
+	_ = r.Conn.(*net.TCPConn).SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second})
+	if f, err := readFrame(r); err == nil {
+		t.Errorf("it has come: %q", f.content)
+	}
+}
