@@ -40,3 +40,22 @@ func Abort(c *Conn) {
 	}
 	c.Close()
 }
+
+// lostAfter is how many packets in a row get no answer before the way to a machine counts as lost. That takes three seconds at least.
+const lostAfter = 4
+
+// Probe makes the system ask each second whether the machine of an idle connection is there, and end the connection if the way is lost.
+func Probe(c *Conn) {
+	// A socket that does not take these still works.
+	_ = unix.SetsockoptInt(c.FD(), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
+	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 1)
+	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, 1)
+	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, lostAfter)
+}
+
+// Lost tells whether the way is lost for a connection that has something to send, which the system would try for a quarter of an hour. A machine
+// whose process does not read is not lost: it answers that it has no room.
+func Lost(c *Conn) bool {
+	info, err := unix.GetsockoptTCPInfo(c.FD(), unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && max(info.Retransmits, info.Probes) >= lostAfter
+}

@@ -7,3 +7,9 @@ func Unanswered(Wire) bool { return false }
 
 // Abort is Close where the system is not told to drop what it has not got across yet.
 func Abort(c *Conn) { c.Close() }
+
+// Probe does nothing where the system is not asked whether the way to a machine is lost.
+func Probe(*Conn) {}
+
+// Lost is false there.
+func Lost(*Conn) bool { return false }

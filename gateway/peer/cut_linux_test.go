@@ -44,3 +44,26 @@ func TestGivenUpWriteDoesNotComeLater(t *testing.T) {
 		t.Errorf("it has come: %q", f.content)
 	}
 }
+
+// Gossip suspects nobody whom others reach. If only the way from here to a peer is cut, requests end all the same, and it is dialled again.
+func TestCutOfOneWay(t *testing.T) {
+	for name, arrives := range map[string]bool{"before the request": false, "before the reply": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, p, r, _ := withPuppet(t, options{})
+			a := newAsking(t)
+			if !arrives {
+				r.cut()
+			}
+			n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "x"))
+			if arrives {
+				r.frame()
+				r.cut()
+			}
+			if o := a.next(); o.what != "unknown" {
+				t.Error(o)
+			}
+			p.stream()
+		})
+	}
+}

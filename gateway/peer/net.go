@@ -303,6 +303,8 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 		if c.Apart = true; !n.opened(ctx, s) {
 			return nil
 		}
+		netloop.Probe(c)
+		watch(c)
 		return closing{s, over}
 	})
 	return over, err
