@@ -254,6 +254,9 @@ func (r *Replay) Flush() error {
 // part carries out a part of a record that is not of a prepared saga.
 func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	s := r.shard(p.Shard)
+	if kind == changelog.Closed {
+		disown(r, p.Shard)
+	}
 	if at <= s.position {
 		return nil
 	}

@@ -54,6 +54,15 @@ func promise(r *Replay, p Prepared) {
 	r.prepared = append(r.prepared, p)
 }
 
+// disown drops what prepared sagas have changed at a shard that leaves. Who has taken it over knows of them, and this log may
+// still get their outcomes.
+func disown(r *Replay, n int) {
+	for _, i := range r.sagas { // the order has no effect
+		p := &r.prepared[i]
+		p.Parts = slices.DeleteFunc(p.Parts, func(part changelog.Part) bool { return part.Shard == n })
+	}
+}
+
 // conclude makes the changes of a saga that has committed count.
 func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 	i, known := r.sagas[rec.Saga]

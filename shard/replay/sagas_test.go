@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // The commit of a large saga is a short record, and much to do: not for an event loop.
@@ -19,5 +20,27 @@ func TestLargeCommitIsNotCarriedOutAtOnce(t *testing.T) {
 			t.Errorf("%d bytes: done %v, %v", size, done, err)
 		}
 		r.Close()
+	}
+}
+
+// A node that is cut off may lose a shard at which a saga is prepared, and learn of the commit afterwards. That is for the shard's heir to carry out.
+func TestCommitAfterItsShardHasLeft(t *testing.T) {
+	for _, partial := range []bool{false, true} {
+		r, id, log := New(nil, partial), changelog.Saga{ID: 1, Attempt: 1}, changelog.New()
+		log.Read(func(_ *changelog.Reader, records []byte, end uint64) {
+			prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil, []changelog.Part{{Shard: 3, Epoch: 1, Operations: []byte{1}}})
+			all := changelog.AppendSaga(append(prepared, records...), changelog.Committed, id, nil, nil)
+			if err := r.Records(all, uint64(len(all))); err != nil {
+				t.Errorf("partial %v: %v", partial, err)
+			}
+		})
+		ks, s := keyspace.New(0, 1, 1), log.Shard(3)
+		defer ks.Close()
+		s.Join(ks, 1)
+		s.Close()
+		log.Pass()
+		if found, err := r.End(); err != nil || len(found.Outcomes) != 1 {
+			t.Errorf("partial %v: %+v, %v", partial, found, err)
+		}
 	}
 }
