@@ -10,10 +10,21 @@ import (
 // Unanswered tells whether the system has had to send again what was written to a wire, and still has no acknowledgement. Then the other machine is gone, or
 // the way there is: one that is only busy, or whose process stands still, acknowledges. It takes 200 ms at least to find that out.
 func Unanswered(w Wire) (is bool) {
-	look := func(fd uintptr) {
+	withSocket(w, func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		is = err == nil && info.Retransmits > 0
-	}
+	})
+	return is
+}
+
+// WireLost is Lost for a wire.
+func WireLost(w Wire) (is bool) {
+	withSocket(w, func(fd uintptr) { is = lost(int(fd)) })
+	return is
+}
+
+// withSocket calls look with the socket that leads to the other machine, if a wire has one.
+func withSocket(w Wire, look func(fd uintptr)) {
 	var below net.Conn
 	switch w := w.(type) {
 	case *socket:
@@ -30,7 +41,6 @@ func Unanswered(w Wire) (is bool) {
 			_ = raw.Control(look) // it fails if the connection is closed
 		}
 	}
-	return is
 }
 
 // Abort ends a connection now, with what the system has not got across yet. After Close it would try for minutes to deliver that.
@@ -55,7 +65,9 @@ func Probe(c *Conn) {
 
 // Lost tells whether the way is lost for a connection that has something to send, which the system would try for a quarter of an hour. A machine
 // whose process does not read is not lost: it answers that it has no room.
-func Lost(c *Conn) bool {
-	info, err := unix.GetsockoptTCPInfo(c.FD(), unix.IPPROTO_TCP, unix.TCP_INFO)
+func Lost(c *Conn) bool { return lost(c.FD()) }
+
+func lost(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	return err == nil && max(info.Retransmits, info.Probes) >= lostAfter
 }

@@ -13,3 +13,6 @@ func Probe(*Conn) {}
 
 // Lost is false there.
 func Lost(*Conn) bool { return false }
+
+// WireLost is Lost for a wire.
+func WireLost(Wire) bool { return false }

@@ -88,6 +88,9 @@ func (o *partner) stir() {
 func (o *partner) tick() {
 	if l := o.link.Load(); l != nil {
 		l.silent(o.p.o.Suspected(o.at.Member) || netloop.Unanswered(l.sock))
+		if netloop.WireLost(l.sock) { // the system tries ever more seldom, at last every two minutes: a new link is there sooner
+			l.fail(errSilent)
+		}
 	}
 }
 

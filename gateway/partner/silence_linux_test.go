@@ -53,6 +53,11 @@ func TestSilentMachine(t *testing.T) {
 	if p.until("the system sends again", func() bool { return netloop.Unanswered(l.sock) }); !dropped() {
 		t.Error("it is waited for")
 	}
+	l.gates = false // it is dropped, and would go on to get the log
+	p.until("the link is given up, so that another one is dialled", func() bool {
+		o.tick()
+		return l.why() != nil
+	})
 }
 
 func nobody(directory.Number) bool { return false }
