@@ -75,7 +75,10 @@ func (h *house) Turn(any) (mayYield bool) {
 func (h *house) Arrived(_ any, list []Arrival) {
 	h.together.Store(max(h.together.Load(), int64(len(list))))
 	for _, a := range list {
-		e := a.Session.(*echo)
+		e, ok := a.Session.(*echo)
+		if !ok { // a test has brought its own
+			continue
+		}
 		if len(e.shown) > 0 {
 			h.t.Error("shown again before it came")
 		}
