@@ -128,6 +128,37 @@ func TestCopiesNeedRoom(t *testing.T) {
 	write(next, 0)
 }
 
+// TestDeposedHearsFirst: a node that has stood still learns of its takeover before its heir does. That it closes its shards must not reach the heir's copy.
+func TestDeposedHearsFirst(t *testing.T) {
+	nodes, _ := members(t, 2)
+	copies(t, nodes, 2)
+	if nodes[0].Node.Env.Where.Load().Self != 1 { // the founder has shards from the start
+		slices.Reverse(nodes)
+	}
+	owner, heir := nodes[0], nodes[1]
+	before := owner.Node.Env.Where.Load()
+	d := *before
+	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
+	d.Me().Process, d.Me().Incarnation = d.LastProcess+1, 0
+	for i := range d.Assignments {
+		d.Assignments[i].Owner = 2
+	}
+	owner.Follow(&d)
+	for _, h := range owner.Node.Env.Shards {
+		h.Call(func(*engine.Engine) {})
+	}
+	owner.Log().Pass()
+	time.Sleep(100 * time.Millisecond) // for what must not come
+	has, err := heir.TakeCopy(before.Me().Process)
+	if err != nil || has == nil {
+		t.Fatal("there is no copy: ", err)
+	}
+	defer has.Close()
+	if len(has.Shards) == 0 {
+		t.Error("the copy has no shards")
+	}
+}
+
 // TestCopies: after any load each node's partner has its shards exactly.
 func TestCopies(t *testing.T) {
 	nodes, clients := members(t, 2)

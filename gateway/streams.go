@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/partner"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -68,6 +69,9 @@ func (g *Gateway) serveStreams(cfg *Config) error {
 // Follow makes the node follow a newer directory. Calls must not overlap.
 func (g *Gateway) Follow(d *directory.Directory) {
 	before := g.Node.Env.Where.Load()
+	if p, was, is := g.storage.partners, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.Process != was.Process) {
+		partner.Sever(p)
+	}
 	if g.Node.Follow(d) {
 		g.storage.power.follow(before, d)
 		g.hub.Follow(d)

@@ -138,6 +138,18 @@ func (p *Partners) Follow(d *directory.Directory) {
 	p.tidy(d)
 }
 
+// Sever ends the links of a process that is no member any more. Call it before its shards close: the log says so, and a partner that has not heard yet
+// that it takes over would drop them from its copy.
+func Sever(p *Partners) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, one := range p.theirs { // the order has no effect
+		if l := one.link.Load(); l != nil {
+			l.fail(errClosed)
+		}
+	}
+}
+
 // choose begins to give the log to new partners. Those who are not to have it any more keep it until the others have all.
 func (p *Partners) choose(d *directory.Directory) {
 	wanted := map[directory.Copy]bool{} // false: a guest
