@@ -348,6 +348,12 @@ func (q *inquest) check(t *testing.T) {
 	q.end()
 	began := time.Now()
 	result, info := porcupine.CheckOperationsVerbose(faultModel, q.history, decideLimit)
+	if result == porcupine.Unknown { // those of unknown outcome make the search long, and may never have happened
+		known := slices.DeleteFunc(slices.Clone(q.history), func(o porcupine.Operation) bool { return o.Return == int64(never) })
+		if porcupine.CheckOperationsTimeout(faultModel, known, decideLimit) == porcupine.Ok {
+			result = porcupine.Ok
+		}
+	}
 	t.Logf("%d operations, %d more refused, %d of unknown outcome, the slowest took %v; decided in %v",
 		len(q.history), q.refused, q.unknown, q.slowest, time.Since(began))
 	if len(q.slow) > 0 {
