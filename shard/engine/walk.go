@@ -18,7 +18,7 @@ type Walk struct {
 	// early are the sagas that had changed something when the walk had passed all keys. It may have passed keys
 	// that they had deleted, so the copy cannot be exact before they have ended.
 	early   []attempt
-	passed  bool // the walk has passed all keys
+	lap     uint64 // for which early was noted
 	scratch []attempt
 }
 
@@ -49,8 +49,8 @@ func (w *Walk) Settled() bool {
 	if w.Left() > 0 || w.e.changes != nil && !w.e.changes.Settled() {
 		return false
 	}
-	if !w.passed {
-		w.passed, w.early = true, w.e.branches.changing(nil)
+	if lap := w.Lap(); lap == 0 || lap != w.lap { // 0: what is ahead of it is empty, perhaps by a saga
+		w.lap, w.early = lap, w.e.branches.changing(w.early[:0])
 	}
 	if len(w.early) > 0 {
 		w.scratch = w.e.branches.changing(w.scratch[:0])

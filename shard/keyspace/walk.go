@@ -25,6 +25,7 @@ type Walk struct {
 	held    func(k *Key) bool
 	stopped bool   // the frontier waits in a large value that is held
 	sent    int    // keys
+	flushes uint64 // each has made the walk begin anew in a database
 	each    int    // average bytes of the last keys
 	spare   []byte // memory for operations
 	refs    []data.Ref
@@ -121,6 +122,16 @@ func (w *Walk) Left() (n int) {
 		n++
 	}
 	return n
+}
+
+// Lap returns 0 until the walk has passed all keys. Then it returns a number, which is another one each time that it has had to begin anew.
+func (w *Walk) Lap() uint64 {
+	for _, d := range w.dbs {
+		if d.pos < w.ks.scanEnd() {
+			return 0
+		}
+	}
+	return 1 + w.flushes
 }
 
 // Next returns the operations for all changes since the last call, and for the next keys of the walk.

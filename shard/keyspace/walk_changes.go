@@ -114,6 +114,7 @@ func (w tail) Replaced(k *Key, of Sequenced, i int, val []byte) {
 func (w tail) Flushed(db int) {
 	w.changes.Flushed(db)
 	w.dbs[db] = &frontier{}
+	w.flushes++
 	if w.in != nil && int(w.in.key.DB) == db {
 		w.in = nil
 	}
