@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -23,7 +24,9 @@ func TestLoading(t *testing.T) {
 			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
 			joined := make(chan *gateway.Gateway, 2)
 			join := func(cfg gateway.Config) {
-				g, err := gateway.Join(t.Context(), cfg)
+				ctx, cancel := context.WithTimeout(t.Context(), memberPatience) // the other one may have failed
+				defer cancel()
+				g, err := gateway.Join(ctx, cfg)
 				if err != nil {
 					t.Error(err)
 				}
