@@ -172,7 +172,7 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	if t.Kind != engine.TaskRun {
 		w.trace("node %d, shard %d: saga %d ends, %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
-	if t.Kind == engine.TaskCommit {
+	if o := w.calls[t.Saga]; t.Kind == engine.TaskCommit && (!s.p.deposed || o == nil || o.at == s.p) { // else its heir's word counts
 		w.committed(t.Saga, t.Attempt)
 		s.p.commits(t)
 	}
