@@ -11,7 +11,7 @@ import (
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
 // level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
 // copies at once. Versions from before are of level 0, and know none. Later levels are named where they count.
-const Level = 7
+const Level = 8
 
 // LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
 const LevelOfPatches = 6
@@ -217,7 +217,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		return refuse(refused)
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case heir.State == directory.Down || !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number:
+	case heir.State == directory.Down || ends(s, heir) || !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number:
 		return refuse(UnfitTarget)
 	}
 	s.count(dead.Number, e.GetKeys())

@@ -27,11 +27,13 @@ func (v *View) sign(m *Member) Sign {
 // fresh tells whether m's process was heard just now.
 func (v *View) fresh(m *Member) bool { return v.sign(m).Ago <= heirWithin }
 
-// fit returns the test of who may take over from m now: a member that was heard just now, unless a better one is silent and not down. That
+// fit returns the test of who may take over from m now: a member that was heard just now and stays, unless a better one is silent and not down. That
 // is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
 func (v *View) fit(s *State, m *Member) func(*Member) bool {
 	best, _ := s.Heir(m, nil)
-	return func(by *Member) bool { return v.fresh(by) && slices.Equal(drawbacks(s, m, by), drawbacks(s, m, best)) }
+	return func(by *Member) bool {
+		return v.fresh(by) && !ends(s, by) && slices.Equal(drawbacks(s, m, by), drawbacks(s, m, best))
+	}
 }
 
 // takeOver returns the entry that lets heir take over from m.
@@ -68,7 +70,7 @@ func Sick(s *State, m *Member, v View) bool {
 			others++
 		}
 	}
-	heir, whole := s.Heir(m, v.fresh)
+	heir, whole := s.Heir(m, func(by *Member) bool { return v.fresh(by) && !ends(s, by) })
 	return heir != nil && whole && others > 1
 }
 

@@ -42,6 +42,9 @@ func TestTakeOvers(t *testing.T) {
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "the only one leaves", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
+		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Resting = true }},
+		{name: "the only one rests, and has a shard to lend", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
+			change: func(s *State) { s.ByID(id("b")).Resting, s.shards[1].Owner = true, 2 }},
 		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].Bare = true }},
 		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
 	} {
@@ -72,6 +75,25 @@ func TestTakeOvers(t *testing.T) {
 		if again := takeOvers(s, View{Sign: sign}); len(again) > 0 {
 			t.Errorf("%s: then %v", c.name, again)
 		}
+	}
+}
+
+// TestHeirEndsFirst: a takeover was proposed while its heir was lending its last shards. It is refused, as the heir may have ended.
+func TestHeirEndsFirst(t *testing.T) {
+	s, apply := founded(t, 2, "a", "b", "c")
+	s.shards[1].Owner = 2
+	copied(t, s, apply, "ab bc")
+	apply(NewRest(s.ByID(id("b")), false, 1))
+	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+	late := takeOvers(s, View{})[0].(Propose).Entry
+	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).process(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if r := apply(late); r.Refused != UnfitTarget {
+		t.Errorf("the takeover: %+v", r)
+	}
+	if err := s.goOn(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Owner != 2 {
+		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Owner, err)
 	}
 }
 

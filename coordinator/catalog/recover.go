@@ -50,6 +50,9 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 		if !here(m) {
 			gone = append(gone, m.ID)
 		}
+		if here(m) && ends(s, m) { // it has not, and may be needed as an heir
+			m.Resting = false
+		}
 		m.enter(!here(m), at, s.epoch+1)
 	}
 	if len(gone) == len(s.members) {

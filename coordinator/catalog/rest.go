@@ -49,6 +49,15 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 	return changed()
 }
 
+// levelOfEnds is the first one at which a member that ends takes nothing over.
+const levelOfEnds = 8
+
+// ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
+// in time, and lends those shards too.
+func ends(s *State, m *Member) bool {
+	return m.Resting && s.level >= levelOfEnds && s.Owned(m.Number) == 0
+}
+
 // keepLent makes shards stay where they are that a member has lent.
 func keepLent(s *State, by directory.Number) {
 	for i := range s.shards {
