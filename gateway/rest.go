@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/partner"
 )
 
 // A node with a disk, whose shards have copies at others, does not leave its cluster when it is told to end: it rests. Its shards
@@ -18,6 +19,8 @@ var errRests = errors.New("the node rests")
 const (
 	// restPatience is how long a node that is to rest waits for a partner that has copies of all of its shards.
 	restPatience = 10 * time.Second
+	// heirPatience is how much of that it waits to take over from a node that has failed, whose keys would else wait for one of the two.
+	heirPatience = 5 * time.Second
 	// lendAgain is after what time shards are offered again that a saga has held.
 	lendAgain = 20 * time.Millisecond
 )
@@ -39,7 +42,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 	} else if err != nil {
 		return err
 	}
-	for {
+	for began := time.Now(); ; {
 		own, lent := mine(m.Directory())
 		if len(own)+lent == 0 {
 			break
@@ -48,7 +51,9 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 			return errors.Join(cluster.ErrKept, cluster.Depart(m.Cluster))
 		}
 		err := errors.New("other nodes are to have shards back first")
-		if len(own) > 0 {
+		if partner.Inherits(p) && time.Since(began) < heirPatience {
+			err = errors.New("another node has failed, whose shards only this one can take over")
+		} else if len(own) > 0 {
 			if err = p.Give(ctx, 0, own, true); err == nil {
 				continue
 			}

@@ -75,3 +75,21 @@ func TestShardsThatCameBackSurvive(t *testing.T) {
 		t.Errorf("%s keys of %d are left", got, keys)
 	}
 }
+
+// TestHeirIsStopped: a node is killed, and its only partner is told to end before it has taken over. The others serve all keys then.
+func TestHeirIsStopped(t *testing.T) {
+	t.Parallel()
+	const keys = 1000
+	c := keptTwice(t, 5, keys)
+	st := c.nodes[0].view()
+	partner := st.Node(st.Node(st.Self).CopiedBy[0]).Name
+	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == partner })
+	c.nodes[0].kill()
+	c.nodes[at].terminate()
+	c.await("all keys", func() string {
+		if got, err := c.nodes[at%4+1].ask("DBSIZE"); err != nil || string(got.Text) != fmt.Sprint(keys) {
+			return fmt.Sprint(got.Format(), err)
+		}
+		return ""
+	})
+}

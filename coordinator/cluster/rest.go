@@ -28,10 +28,11 @@ func Rest(asked context.Context, c *Cluster) error {
 	if !ok || m.Incarnation != c.incarnation {
 		return errProcessOver
 	}
-	if _, err := c.Propose(ctx, catalog.NewRest(&m, false, time.Now().UnixMilli())); err != nil {
+	r, err := c.Propose(ctx, catalog.NewRest(&m, false, time.Now().UnixMilli()))
+	if err != nil {
 		return err
 	}
-	for needed(c) {
+	for needed(c) || c.store.directory().Epoch < r.Epoch { // what it has taken over until then is to be lent too
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

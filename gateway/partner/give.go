@@ -61,6 +61,16 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 	}
 }
 
+// Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
+func Inherits(p *Partners) bool {
+	d := p.o.Where.Load()
+	return slices.ContainsFunc(keeper{p}.counted(d), func(c *copied) bool {
+		n := c.of.Member
+		return whole(d, c) && len(d.InSync(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
+			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n })
+	})
+}
+
 // serveGuest serves a guest until it has what it has lent, and is not one any more.
 func (o *partner) serveGuest(ctx context.Context, l *link) error {
 	for {
