@@ -2,35 +2,46 @@ package session
 
 import "time"
 
-// dismissFor is how long Dismiss waits for clients that wait for a reply: longer than a saga takes, and
-// short enough for a stop.
-const dismissFor = 300 * time.Millisecond
+const (
+	// quietFor is after how long Dismiss closes the connections of clients that say nothing, and twice that in a transaction.
+	quietFor = 100 * time.Millisecond
+	// dismissFor is how long it waits for clients that wait for a reply.
+	dismissFor = 2 * time.Second
+)
 
 // Dismiss closes all clients' connections and refuses new ones, before the node leaves its cluster: other
 // nodes would abort what it began for them afterwards. A connection ends with a reply: then its client is not just about to send a
 // command, which would be lost. Only those that say nothing are closed in between, and a client that has begun a transaction has some
-// time to end it. Blocked clients stay until the node ends.
+// time to end it. A blocked client is closed unless it is being served: nothing is popped for it that it would not get.
 func (srv *Server) Dismiss() {
 	srv.admission.dismissed.Store(true)
-	for end := time.Now().Add(dismissFor); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		left, rest := 0, time.Until(end)
+	for began := time.Now(); time.Since(began) < dismissFor; time.Sleep(time.Millisecond) {
+		left, waited := 0, time.Since(began)
 		for _, c := range srv.Clients() {
-			if c.Info().Blocked {
+			info := c.Info()
+			if info.Command == "shutdown" && waited > 3*quietFor { // its answer is the node's end
 				continue
 			}
-			if left++; rest > dismissFor*2/3 {
-				continue
+			if left++; info.Blocked || waited > quietFor {
+				c.Conn.Post(func() { dismiss(c, waited) })
 			}
-			c.Conn.Post(func() {
-				if !c.Conn.Paused() && (rest < dismissFor/3 || !c.tx.begun()) {
-					c.Conn.CloseAfterReply()
-				}
-			})
 		}
 		if left == 0 {
 			return
 		}
 	}
+}
+
+// dismiss closes a client's connection, unless something may have been done for it of which it has not heard.
+func dismiss(s *Session, waited time.Duration) {
+	switch b := s.blocked; {
+	case b != nil && b.why.Waiter.Claim():
+		b.over()
+	case s.input.held && s.Replies.len() == 0: // by CLIENT PAUSE
+	case s.Conn.Paused(), waited <= quietFor, s.tx.begun() && waited <= 2*quietFor:
+		return
+	}
+	s.Conn.CloseAfterReply()
 }
 
 // closeWithReply ends the connection of a client that Dismiss wants to go, with the replies that it is about to get.
