@@ -9,6 +9,27 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
+// preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.
+func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.Order, done chan struct{}) {
+	for range 20 {
+		r, p := newPeerRig(t)
+		d := *r.node.Env.Where.Load()
+		d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
+		d.Members[2].State = directory.Up
+		r.node.Follow(&d)
+		done := make(chan struct{})
+		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
+		for runs = nil; len(runs) < 2; {
+			runs = append(runs, p.sent()...)
+		}
+		if len(runs[0].Prepare) > 0 { // else this node's shard was busy, and the saga needs another round
+			return r, p, runs, done
+		}
+	}
+	t.Fatal("no saga asks to prepare in its first round")
+	return
+}
+
 // Nodes that cannot be reached, though they are not down, hold up the end of a saga, but not the
 // eras: else all participants of this node's sagas would be remembered until they are back.
 func TestErasGoOnWithoutReach(t *testing.T) {
@@ -18,20 +39,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 		knows    bool // one has committed before both are out of reach
 	}{{"it is to commit", true, false}, {"it is to abort", false, false}, {"one has committed", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
-			r, p := newPeerRig(t)
-			d := *r.node.Env.Where.Load()
-			d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
-			d.Members[2].State = directory.Up
-			r.node.Follow(&d)
-			done := make(chan struct{})
-			r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
-			var runs []*engine.Order
-			for len(runs) < 2 {
-				runs = append(runs, p.sent()...)
-			}
-			if len(runs[0].Prepare) == 0 {
-				t.Skip("this node's shard was busy, so the saga needs another round")
-			}
+			r, p, runs, done := preparing(t)
 			p.mu.Lock()
 			p.cut, p.suspected = true, !c.knows
 			p.mu.Unlock()

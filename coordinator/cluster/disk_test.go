@@ -166,6 +166,16 @@ func TestAllComeBack(t *testing.T) {
 // TestHandedUnopened: a node is killed while a shard is handed over to it. Its next process has that from the copy on its disk.
 func TestHandedUnopened(t *testing.T) {
 	t.Parallel()
+	var err error
+	for range 3 {
+		if err = handUnopened(t); err == nil {
+			return
+		}
+	}
+	t.Error("each time the node was down before it got the shard: ", err)
+}
+
+func handUnopened(t *testing.T) error {
 	g := durables(t, 3)
 	g.voters(3)
 	from := g.leader()
@@ -176,11 +186,12 @@ func TestHandedUnopened(t *testing.T) {
 	to.o.Disk.(*memory).stored = []directory.Process{d.Me().Process}
 	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
 	if err := HandOver(within(t), from.Cluster, directory.Copy{Member: at.Number, Process: at.Process}, gift, false, func(uint64) {}); err != nil {
-		t.Skip("the node was down before it got the shard: ", err)
+		return err
 	}
 	if gone := lostShards(g.start(to.o).Directory()); len(gone) > 0 {
 		t.Errorf("shards %v were lost", gone)
 	}
+	return nil
 }
 
 // TestGivenUp: a node whose data was given up while it was away moves it aside, says so, and joins with none.
