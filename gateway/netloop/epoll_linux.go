@@ -276,20 +276,26 @@ func (l *loop) run() {
 	l.shutdown()
 }
 
-// turn handles the first n events. Posted functions come first: a message that was posted before a client
+// turn handles the first n events, and those that gather finds. Posted functions come first: a message that was posted before a client
 // sent its next command is sent before that command is answered.
 func (l *loop) turn(n int) {
-	l.runPosted()
-	for i := 0; i < n; {
-		if together := l.arrived(l.events[i:n]); together > 0 {
-			i += together
-			continue
+	for handled := 0; ; {
+		l.runPosted()
+		for i := 0; i < n; {
+			if together := l.arrived(l.events[i:n]); together > 0 {
+				i += together
+				continue
+			}
+			l.event(&l.events[i])
+			i++
 		}
-		l.event(&l.events[i])
-		i++
+		l.runAgain()
+		l.runPosted()
+		handled += n
+		if n = gather(l, handled); n == 0 {
+			break
+		}
 	}
-	l.runAgain()
-	l.runPosted()
 	mayYield := l.driver.handler.Turn(l.worker)
 	l.yielder.mayYield = l.letGo() && mayYield
 }

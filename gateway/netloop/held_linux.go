@@ -1,5 +1,7 @@
 package netloop
 
+import "github.com/troupedb/troupe/shard/changelog"
+
 // held are the connections of a loop that have output which waits for the node's log.
 type held struct {
 	list
@@ -20,18 +22,24 @@ func (c *epollConn) withhold() {
 // letGo is at the end of a turn: the log's readers get what it has changed, and what may leave
 // by now is sent. It tells whether nobody is left who waits.
 func (l *loop) letGo() bool {
-	log, h := l.driver.gate.Log, &l.held
+	log := l.driver.gate.Log
 	if log == nil {
 		return true
 	}
 	log.Pass()
+	l.held.release(log)
+	return len(l.held.conns) == 0
+}
+
+// release sends what may leave by now.
+func (h *held) release(log *changelog.Log) {
 	if safe := log.Safe(); len(h.conns) > 0 && (!h.asked || safe != h.safe) {
 		h.take(func(c *epollConn) {
 			if c.listed = false; c.closed {
 				return
 			}
 			if c.settle(); c.closed { // its session may have left something for the next turn
-				l.post(func() {})
+				c.loop.post(func() {})
 			}
 		})
 		if len(h.conns) > 0 && !h.asked {
@@ -39,7 +47,6 @@ func (l *loop) letGo() bool {
 			log.Moved(safe, h.wake)
 		}
 	}
-	return len(h.conns) == 0
 }
 
 // GiveUp implements Driver.

@@ -65,6 +65,12 @@ type Handler interface {
 	Arrived(worker any, list []Arrival)
 }
 
+// Gatherer is a worker that sends to other nodes at the end of a turn, see Handler.Turn.
+type Gatherer interface {
+	// Answer sends the replies that are ready, and tells whether there is something for other nodes. The turn may go on after it.
+	Answer() (sends bool)
+}
+
 // Arrival is the input of a session that has no older input left. The session gets it in this
 // turn, unless its connection is closed or paused before.
 type Arrival struct {

@@ -170,14 +170,20 @@ func newLoop(n *Net) *Loop {
 // EmitLater makes the loop call e at the end of this turn.
 func (l *Loop) EmitLater(e Emitter) { l.emit = append(l.emit, e) }
 
+// Emit calls those who have asked for it by EmitLater, and tells whether Turn has something to send.
+func (l *Loop) Emit() (sends bool) {
+	for i := 0; i < len(l.emit); i++ { // which may add to it
+		l.emit[i].Emit()
+	}
+	clear(l.emit)
+	l.emit = l.emit[:0]
+	return len(l.dirty) > 0
+}
+
 // Turn sends what was written to the loop's streams. It must be called at the end of each turn.
 func (l *Loop) Turn() {
 	for {
-		for i := 0; i < len(l.emit); i++ { // which may add to it
-			l.emit[i].Emit()
-		}
-		clear(l.emit)
-		l.emit = l.emit[:0]
+		l.Emit()
 		l.send()
 		if len(l.emit) == 0 { // else a stream has broken, and its askers have output
 			return

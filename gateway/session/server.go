@@ -373,6 +373,11 @@ func (srv *Server) Turn(w any) (mayYield bool) {
 	return wk.waiting == 0
 }
 
+// Answer implements netloop.Gatherer.
+func (w *worker) Answer() (sends bool) {
+	return w.loop != nil && (w.loop.Emit() || w.grouper != nil && w.grouper.Waits())
+}
+
 // begin starts the sagas of calls that were grouped.
 func (w *worker) begin() {
 	w.sizes.begin()

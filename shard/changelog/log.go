@@ -173,6 +173,9 @@ func PassSoon(l *Log) {
 	}
 }
 
+// Unsent tells whether there are records that a reader which is far away has not got.
+func Unsent(l *Log) bool { return l.far.Load() && l.passed.Load() < l.last.Load() }
+
 // At calls f with a position. The readers have got all records up to there, and get no others before f returns. It must
 // be quick.
 func (l *Log) At(f func(position uint64)) {
