@@ -180,14 +180,27 @@ func (k keeper) borrowers(d *directory.Directory) (all []*copied) {
 	return all
 }
 
-// unsaved returns how many shards of a copy its files lack, 0 if it has no files. The copy's goroutine calls it.
-func (k keeper) unsaved(c *copied) uint64 {
+// unsaved returns how many shards of a copy its files lack, 0 if it has no files. If they lack none it makes them durable. The copy's goroutine calls it.
+func (k keeper) unsaved(c *copied) (count uint64) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.disk.files == nil {
-		return 0
+	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Where.Load().Layout()) { // else the older files have them
+		count = uint64(standby.Unsaved(c.standby))
 	}
-	return uint64(standby.Unsaved(c.standby))
+	c.mu.Unlock()
+	if count == 0 {
+		k.flush(c)
+	}
+	return count
+}
+
+// flush makes the files of a copy durable, unless nothing is to be.
+func (k keeper) flush(c *copied) {
+	c.mu.Lock()
+	f := c.disk.files
+	c.mu.Unlock()
+	if f != nil && k.o.Disk.Policy() != persist.Never {
+		_ = f.Sync() // the next write tells of an error
+	}
 }
 
 // settled returns the epoch of the last directory that the node has followed. It is 0 while only the files of a copy may have shards that were handed

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
@@ -146,6 +148,42 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 	defer ks.Close()
 	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestHandedIsDurable: a shard is handed over only once the partner's files have it, and these are durable before it opens there. Else the
+// new owner's log could outlive what it changes.
+func TestHandedIsDurable(t *testing.T) {
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
+	p.work(100)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.node.Conclude(true)
+	d := *p.where.Load()
+	d.Epoch, d.Level = d.Epoch+1, catalog.Level
+	p.where.Advance(&d)
+	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
+	c.with(func() {
+		_ = c.disk.files.Close()
+		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
+		c.standby.Unsave()
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*lookAgain)
+	defer cancel()
+	if err := p.owner.Give(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+		t.Fatal("while the files lack the shard: ", err)
+	}
+	k.save(c, p.where.Load())
+	if k.unsaved(c) != 0 || fs.Syncs() == 0 {
+		t.Error("the owner goes on before the files are durable")
+	}
+	before := fs.Syncs()
+	handed, err := p.partner.Hand(1, []int{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if handed[0].KS.Close(); fs.Syncs() == before {
+		t.Error("the shard opens before its last changes are durable")
 	}
 }
 

@@ -1,6 +1,7 @@
 package partner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	sealFor = 50 * time.Millisecond
 	// agreeFor is how long a partner may take to carry out the last changes.
 	agreeFor = 500 * time.Millisecond
+	// flushFor is how long it may take to make the files of its copy durable.
+	flushFor = 5 * time.Second
 	// linkFor is how long shards wait to go back until this node gets the log of their owner. With that their data here is its copy.
 	linkFor = time.Second
 )
@@ -111,7 +114,7 @@ func (o *partner) giveBack(ctx context.Context, l *link) error {
 		if _, err := o.fill(ctx, l); err != nil {
 			return err
 		}
-		if err := saved(ctx, o, l); err != nil {
+		if err := saved(ctx, o, l, func() bool { return len(lentBy(o.p.o.Where.Load(), o.at.Member)) > 0 }); err != nil {
 			return err
 		}
 		if err := o.handOver(ctx, l, lent, false); l.why() != nil || ctx.Err() != nil {
@@ -163,16 +166,27 @@ func followed(ctx context.Context, o *partner, l *link) error {
 	return nil
 }
 
-// saved returns once the files of a lender's copy have all its shards. Those that it has lent began with what it had in its memory, so
-// its next process would not find them, if this one ended before it has checkpoints.
-func saved(ctx context.Context, o *partner, l *link) error {
-	for d := o.p.o.Where.Load(); d.Level >= catalog.LevelOfRoom && len(lentBy(d, o.at.Member)) > 0; d = o.p.o.Where.Load() {
-		if left, err := l.askNumber(ctx, frameUnsaved); err != nil || left == 0 {
+// saved returns once the files of the partner's copy have all its shards, and are durable; or when wanted is false. Shards that it had
+// itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
+func saved(ctx context.Context, o *partner, l *link, wanted func() bool) error {
+	for o.p.o.Where.Load().Level >= catalog.LevelOfRoom && wanted() {
+		asking, cancel := context.WithTimeoutCause(ctx, flushFor, errSilent)
+		left, err := l.askNumber(asking, frameUnsaved)
+		if cancel(); err != nil || left == 0 {
 			return err
 		}
 		sleep(ctx, lookAgain)
 	}
 	return nil
+}
+
+// give hands the shards of a gift over.
+func (g gift) give(ctx context.Context, o *partner, l *link) error {
+	err := saved(ctx, o, l, func() bool { return g.ctx.Err() == nil })
+	if err = cmp.Or(err, context.Cause(g.ctx)); err != nil {
+		return err
+	}
+	return o.handOver(g.ctx, l, g.shards, g.lent)
 }
 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far

@@ -266,7 +266,7 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 				return err
 			}
 		case g := <-o.gifts:
-			err := o.handOver(g.ctx, l, g.shards, g.lent)
+			err := g.give(ctx, o, l)
 			if g.done <- err; l.why() != nil {
 				return l.why()
 			}

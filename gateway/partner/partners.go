@@ -338,6 +338,7 @@ func (p *Partners) Hand(process directory.Process, shards []int) (map[int]replay
 	if c == nil {
 		return nil, nil
 	}
+	defer keeper{p}.flush(c) // this node's log must not outlive the data that it changes
 	return c.hand(shards)
 }
 
