@@ -159,6 +159,28 @@ func TestCopiesServeOn(t *testing.T) {
 	}
 }
 
+// TestWatchOverFailover: a client that watches keys of a node that dies gets no error, and its EXEC does not pass over a change.
+func TestWatchOverFailover(t *testing.T) {
+	t.Parallel()
+	c := copied(t, 3)
+	victim, via := c.nodes[0], c.nodes[1]
+	key, client := c.keyOf(victim, "watched"), dial(t, via.addr())
+	do(t, client, "WATCH", key)
+	via.order("SET", key, "1")
+	victim.kill()
+	exec := func() string {
+		do(t, client, "MULTI")
+		do(t, client, "INCR", key)
+		return do(t, client, "EXEC")
+	}
+	c.awaitServed(via, key)
+	failed := exec()
+	do(t, client, "WATCH", key)
+	if again := exec(); failed != "*-1" || again != "*1 [:2]" {
+		t.Errorf("EXEC answers %s, and the next one %s", failed, again)
+	}
+}
+
 // lacksCopies returns what copies a cluster does not have yet, "": it has all.
 func lacksCopies(st *session.ClusterStatus) string {
 	for i := range st.Nodes {

@@ -369,6 +369,13 @@ func (l *link) has() uint64 {
 	return l.position
 }
 
+// acknowledged returns how many bytes the partner has got, and whether more were sent.
+func (l *link) acknowledged() (received uint64, owes bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.received, l.received < l.sent
+}
+
 // why returns why the link is over, nil: it is not.
 func (l *link) why() error {
 	l.mu.Lock()

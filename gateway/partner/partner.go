@@ -30,12 +30,15 @@ type partner struct {
 	has     atomic.Pointer[has]       // what it has, once it is in sync
 	had     atomic.Uint64             // up to where it had the log when its last link ended, 0: there was none
 	filling atomic.Pointer[fillState] // nil: no shard is being copied
+	heard   uint64                    // how many bytes it had acknowledged at the last tick
+	unheard int                       // for how many ticks it has not answered; p.mu guards both
 	cramped bool                      // the log has said that it has no room
 }
 
 // States of a partner.
 const (
 	dialling int32 = iota
+	reached        // it has taken the last call, and gets nothing just now
 	filling        // it gets copies of the shards
 	inSync         // it has everything, and the catalog knows
 )
@@ -45,6 +48,8 @@ const (
 	// times as long.
 	firstRetry = 100 * time.Millisecond
 	maxRetries = 50
+	// astrayAfter is after how many ticks without an answer of a partner another member gets a copy. One that has failed is down by then.
+	astrayAfter = 50
 	// lookAgain is after what time a partner is looked at again that lacks shards which are about to come.
 	lookAgain = 20 * time.Millisecond
 	// compareEvery is how often a slot is compared with the copy of it.
@@ -85,12 +90,28 @@ func (o *partner) stir() {
 	}
 }
 
+// astray tells whether the partner is a member that this node does not reach. The caller holds p.mu.
+func (o *partner) astray() bool { return o.unheard >= astrayAfter }
+
+// tick looks whether the partner is silent. The caller holds p.mu.
 func (o *partner) tick() {
+	was, unheard := o.astray(), o.is(dialling)
 	if l := o.link.Load(); l != nil {
+		received, owes := l.acknowledged()
+		unheard, o.heard = owes && received == o.heard, received
 		l.silent(o.p.o.Suspected(o.at.Member) || netloop.Unanswered(l.sock))
 		if netloop.WireLost(l.sock) { // the system tries ever more seldom, at last every two minutes: a new link is there sooner
 			l.fail(errSilent)
 		}
+	}
+	if o.unheard++; !unheard || o.guest {
+		o.unheard = 0
+	}
+	if o.unheard == astrayAfter {
+		o.p.o.Logger.Warn("a partner is a member, and does not answer this node: the next one gets a copy meanwhile, if there is one", "partner", o.member.Name)
+	}
+	if o.astray() != was {
+		o.p.done.Go(func() { o.p.choose(o.p.o.Where.Load()) })
 	}
 }
 
@@ -99,10 +120,13 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 	if err := o.p.o.Wake(ctx); err != nil {
 		return false, err
 	}
+	o.state.Store(dialling)
 	sock, err := o.p.o.Dial(ctx, &o.member)
 	if err != nil {
 		return false, err
 	}
+	o.state.Store(reached)
+	defer o.state.Store(reached)
 	l := newLink(sock)
 	o.p.done.Go(l.writer)
 	if err := read(o.p.links(), sock, l); err != nil {
@@ -129,7 +153,6 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 			free(ctx, o, l)
 		}
 		if ctx.Err() != nil || !errors.Is(err, errSilent) || l.why() != nil {
-			o.state.Store(dialling)
 			o.had.Store(l.has())
 			o.link.Store(nil)
 			l.fail(err)

@@ -152,23 +152,12 @@ func Sever(p *Partners) {
 
 // choose begins to give the log to new partners. Those who are not to have it any more keep it until the others have all.
 func (p *Partners) choose(d *directory.Directory) {
-	wanted := map[directory.Copy]bool{} // false: a guest
-	if d.Me() != nil {
-		for _, a := range d.Assignments {
-			if lender := d.Member(a.Lender); a.Owner == d.Self && lender != nil && lender.State == directory.Up {
-				wanted[directory.Copy{Member: lender.Number, Process: lender.Process}] = false
-			}
-		}
-		for _, n := range placement.Partners(d.Members, d.Self, d.Copies-1) {
-			wanted[directory.Copy{Member: n, Process: d.Member(n).Process}] = true
-		}
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ctx.Err() != nil {
 		return
 	}
-	ready := true
+	wanted, ready := wantedBy(d, p.theirs), true
 	maps.DeleteFunc(p.rested, func(n directory.Number, was directory.Process) bool {
 		m := d.Member(n)
 		return m == nil || !m.Resting && m.Process == was || !wanted[directory.Copy{Member: n, Process: m.Process}]
@@ -193,6 +182,31 @@ func (p *Partners) choose(d *directory.Directory) {
 		}
 		one.stir()
 	}
+}
+
+// wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
+func wantedBy(d *directory.Directory, theirs map[directory.Copy]*partner) map[directory.Copy]bool {
+	wanted := map[directory.Copy]bool{}
+	if d.Me() == nil {
+		return wanted
+	}
+	for _, a := range d.Assignments {
+		if lender := d.Member(a.Lender); a.Owner == d.Self && lender != nil && lender.State == directory.Up {
+			wanted[directory.Copy{Member: lender.Number, Process: lender.Process}] = false
+		}
+	}
+	missing := d.Copies - 1
+	for _, n := range placement.Partners(d.Members, d.Self, len(d.Members)) {
+		if missing <= 0 {
+			break
+		}
+		m := d.Member(n)
+		at := directory.Copy{Member: n, Process: m.Process}
+		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Resting {
+			missing--
+		}
+	}
+	return wanted
 }
 
 // ended forgets a partner.
