@@ -65,3 +65,18 @@ func TestTooManyBytes(t *testing.T) {
 		}
 	})
 }
+
+// Nor by what other goroutines post to the stream, which its loop takes at once.
+func TestTooManyMessages(t *testing.T) {
+	eachDriver(t, func(t *testing.T, portable bool) {
+		n, _, _, _ := withPuppet(t, options{portable: portable})
+		const sockets = 16 << 20
+		message, sent := make([]byte, 1<<20), 0
+		for ; sent < 2*maxPosted && n.net.Tell(2, 0, message); sent += len(message) {
+			n.on(func() {})
+		}
+		if sent < maxPosted-len(message) || sent > maxPosted+sockets {
+			t.Errorf("%d bytes wait", sent)
+		}
+	})
+}

@@ -134,15 +134,25 @@ func (s *stream) frame(k kind, id uint64, content []byte) {
 }
 
 // post posts a frame to the stream's loop, which owns content from then on. It may be called from any
-// goroutine. It is false if the stream has ended, or has maxPosted bytes already.
+// goroutine. It is false if the stream has ended, or is crammed.
 func (s *stream) post(k kind, id uint64, content []byte) bool {
 	return s.leave(message{kind: k, id: id, content: content})
+}
+
+// crammed tells whether too much waits for a frame of this kind to be posted. What the loop has taken counts too, or it would pile up there. Only
+// messages give way to one large frame, as a saga would fail for it. The caller holds s.mu.
+func (s *stream) crammed(k kind) bool {
+	most := int64(maxPosted)
+	if k != kindTell {
+		most += MaxFrame
+	}
+	return s.bytes > maxPosted || int64(s.bytes)+s.waiting.Load() > most
 }
 
 func (s *stream) leave(l message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over || s.bytes > maxPosted {
+	if s.over || s.crammed(l.kind) {
 		return false
 	}
 	s.posted = append(s.posted, l)
