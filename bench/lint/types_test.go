@@ -28,7 +28,7 @@ var largeTypes = map[string]size{
 	"bench/sim.World":               {17, 36},
 	"bench/sim.client":              {7, 40},
 	"bench/sim.op":                  {19, 4},
-	"bench/sim.process":             {14, 32},
+	"bench/sim.process":             {14, 31},
 	"coordinator.Coordinators":      {10, 30},
 	"coordinator/catalog.State":     {13, 59},
 	"coordinator/cluster.Cluster":   {31, 98},

@@ -156,9 +156,19 @@ func (l links) Order(to directory.Number, o *engine.Order) bool {
 	}
 	p.w.sent(o)
 	b := wire.AppendOrder(nil, o)
-	p.gate(p.last(), func() { p.w.net.send(p.number, to, func() { l.arrived(s, b) }) })
+	l.post(s, len(b), func() { l.arrived(s, b) })
 	p.arrow()
 	return true
+}
+
+// post sends a frame on a stream that this process has opened, once its log is safe. take runs at the other end, when that reads it.
+func (l links) post(s *stream, size int, take func()) {
+	p := l.p
+	s.gated += size
+	p.gate(p.last(), func() {
+		s.gated -= size
+		p.w.net.send(p.number, s.to.number, func() { s.to.run(func() { s.served.read(size, take) }) })
+	})
 }
 
 // arrived takes an order at the other end of a stream.
@@ -169,18 +179,20 @@ func (l links) arrived(s *stream, b []byte) {
 		p.w.fail("an order does not come through: %v", err)
 		return
 	}
-	s.to.run(func() {
-		if !s.to.serving() {
-			p.w.Stats.Fenced++
-			return
-		}
-		checkKnown(s.to, p, parsed)
-		parsed.Now = s.to.clock()
-		if a := s.to.sagas.Order(parsed); a != nil {
-			s.to.carry(p, a)
-		}
-		spoil(parsed)
-	})
+	to, from := s.to, s.to.last()
+	if !to.serving() {
+		p.w.Stats.Fenced++
+		return
+	}
+	checkKnown(to, p, parsed)
+	parsed.Now = to.clock()
+	if a := to.sagas.Order(parsed); a != nil {
+		b := wire.AppendAnswer(nil, a)
+		s.served.send(to, len(b), written{from, to.last()}, output{to.last(), func() {
+			p.w.net.send(to.number, p.number, func() { p.run(func() { takeAnswer(p, b) }) })
+		}})
+	}
+	spoil(parsed)
 }
 
 // spoil makes an order what its memory may be from now on.
@@ -207,22 +219,19 @@ func (l links) Answer(to directory.Number, a *engine.Answer) bool {
 	if s == nil {
 		return false
 	}
-	l.p.carry(s.to, a)
+	b := wire.AppendAnswer(nil, a)
+	l.post(s, len(b), func() { takeAnswer(s.to, b) })
 	return true
 }
 
-// carry brings an answer to another process as bytes.
-func (p *process) carry(to *process, a *engine.Answer) {
-	b := wire.AppendAnswer(nil, a)
-	arrived := func() {
-		parsed, err := wire.ParseAnswer(slices.Clone(b), p.w.o.Setup.shards)
-		if err != nil {
-			p.w.fail("an answer does not come through: %v", err)
-			return
-		}
-		to.run(func() { to.turn(func() { to.sagas.TakeOn(to, parsed) }) })
+// takeAnswer takes an answer that has come to a process as bytes.
+func takeAnswer(p *process, b []byte) {
+	parsed, err := wire.ParseAnswer(slices.Clone(b), p.w.o.Setup.shards)
+	if err != nil {
+		p.w.fail("an answer does not come through: %v", err)
+		return
 	}
-	p.gate(p.last(), func() { p.w.net.send(p.number, to.number, arrived) })
+	p.turn(func() { p.sagas.TakeOn(p, parsed) })
 }
 
 // RemoveWaiter implements coordinator.Peers.

@@ -97,7 +97,7 @@ func (c *client) connect() {
 func (c *client) begin(o *op) {
 	o.client, o.at, o.began = c, c.at, c.w.now
 	c.op = o
-	o.at.after(c.w.delay(), func() {
+	take := func() {
 		if c.op != o {
 			return
 		}
@@ -115,7 +115,8 @@ func (c *client) begin(o *op) {
 			return
 		}
 		o.at.submit(o, c.w.call(o, info))
-	})
+	}
+	o.at.after(c.w.delay(), func() { outletOf(c, o.at).read(0, take) })
 	c.hurry(o, c.w.now+c.w.o.Patience)
 }
 

@@ -155,6 +155,7 @@ func (s *storage) release() {
 	for _, o := range waiting {
 		s.gate(o.after, o.leave)
 	}
+	s.p.outlets.release(s.written)
 }
 
 const (

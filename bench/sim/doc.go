@@ -46,6 +46,11 @@
 //   - Wall clocks that are set forth and back by up to an hour, and machines that stand still with all of their clocks (clocks.go). A shard's time is
 //     not checked after a jump. Reads at a machine that has just woken may be stale, and nothing else.
 //   - Partners without room, which get no copy or lose theirs.
+//   - Partners that acknowledge at once and carry out later, also during fills, takeovers and planned stops (behind.go, an imitation of the product's queue).
+//     One that is dropped for that counts as a failure of its own.
+//   - Processes that close their shards when they hear of their takeover (abdicate). In other worlds they keep them open until they end.
+//   - Tight limits of held output, and clients that share connections (outlet.go). The queues and the rule that stops reading are the product's, the
+//     connections and streams are imitations.
 //
 // # What is checked
 //
@@ -78,10 +83,13 @@
 // (audit.go). The log ends no earlier than it was safe, and checkpoints and log give each shard the digest that it had at that position.
 // A flipped bit is reported or does no harm, but in the last frames, where it looks like a torn end.
 //
-// The limits of held output and of queues are not checked here: the gates and links that have them are imitations. A partner carries out at once what it gets.
+// With tight limits, after each step: held output, of each connection and of the node, and the unsafe records that commands on one key and orders have made, exceed
+// their limits only by the calls that were under way when their connections were last read. What a copy has to carry out exceeds its limit by one frame at most. An append
+// that waited would hang the world. No limit is checked of other records (moves, expiry, sagas of the node itself), of orders and answers that wait at the
+// node which has opened their stream, of published messages, and of what waits for a link's socket.
 //
 // At the end all faults are over. Then every client has one reply to each call, and in
-// good time no lock, journal, participant or decision is left.
+// good time no lock, journal, participant or decision is left, nor output that is held or input that is not read.
 //
 // # Running it
 //

@@ -75,6 +75,27 @@ func (s *shardNode) eachBrief(f func(*keyspace.Key)) {
 	}
 }
 
+// overdue returns the keys whose time has come, and that have not ended yet.
+func (s *shardNode) overdue() (keys []string) {
+	alive := keysOf(s.engine, 0)
+	s.eachBrief(func(k *keyspace.Key) { // which has its slot for itself
+		if name := string(k.Name); !slices.Contains(alive, name) && s.engine.KS.SlotLen(0, slotOf(k.Name)) > 0 {
+			keys = append(keys, name)
+		}
+	})
+	return keys
+}
+
+// linger brings back the keys that a shard opens with although they have ended: a saga saw that, and the process was lost before the saga's
+// record. As in Redis DBSIZE counts such a key. Whoever else looks at it ends it again first.
+func (r *reference) linger(m *moment) {
+	for _, key := range m.overdue {
+		if by := r.ended[key]; by != nil && (by.dead || by.deposed) {
+			r.w.o.Setup.do(r.handle.Engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
+		}
+	}
+}
+
 // expire removes a key whose time has come.
 func (r *reference) expire(m *moment) {
 	var k keyspace.Key

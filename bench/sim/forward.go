@@ -86,7 +86,7 @@ func (f *forwarded) send() {
 			return
 		}
 		r := &engine.Request{Cmd: f.cmd, Slot: in, Key: f.cmd.KeyPos, Args: args, Now: p.clock()}
-		p.after(p.w.delay(), func() { f.run(p.shard(index), r, f.end) })
+		p.after(p.w.delay(), func() { f.run(p.shard(index), r, outletOf(f.op.client, p), f.end) })
 		return
 	}
 	if p.down(assigned.Owner) {
@@ -94,21 +94,24 @@ func (f *forwarded) send() {
 		return
 	}
 	s := p.stream(assigned.Owner)
-	if s == nil {
+	if s == nil || s.full() {
+		if s != nil {
+			p.w.Stats.Withheld++
+		}
 		f.again()
 		return
 	}
 	b := wire.AppendRequest(nil, &wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: in, Args: args})
 	s.asked[f] = true
 	s.order = append(s.order, f)
-	f.cross(p, s.to, func() {
+	take := func() {
 		var r wire.Request
 		if err := wire.ParseRequest(slices.Clone(b), p.env.Table, &r); err != nil {
 			p.w.fail("a request does not come through: %v", err)
 			return
 		}
 		req := r.Run(nil, s.to.clock())
-		f.run(s.to.shard(index), &req, func(text string) {
+		f.run(s.to.shard(index), &req, s.served, func(text string) {
 			f.cross(s.to, p, func() {
 				if s.asked[f] {
 					delete(s.asked, f)
@@ -116,7 +119,8 @@ func (f *forwarded) send() {
 				}
 			})
 		})
-	})
+	}
+	f.cross(p, s.to, func() { s.served.read(len(b), take) })
 }
 
 // cross brings a request or its reply to another process. If it is lost the stream has
@@ -146,9 +150,9 @@ func (f *forwarded) arrive(from, to *process, deliver func()) {
 	}
 }
 
-// run runs the request at its shard. If that is not there the command looks for it
+// run runs the request at its shard, and answers by the connection that has brought it. If that is not there the command looks for it
 // once more.
-func (f *forwarded) run(s *shardNode, r *engine.Request, end func(text string)) {
+func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(text string)) {
 	w, o := s.p.w, f.op
 	out := &reply.Writer{Proto: reply.RESP2}
 	r.Out = out
@@ -156,9 +160,10 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, end func(text string)) 
 		w.Stats.Refused++
 		f.back(s.p, f.again)
 	}
+	var wrote written
 	answer := func(m *moment) {
 		m.depends(s.p, out.After)
-		s.p.gate(out.After, func() { end(string(out.Buf)) })
+		by.send(s.p, len(out.Buf), wrote, output{out.After, func() { end(string(out.Buf)) }})
 	}
 	r.Done = func() {
 		if r.Refused {
@@ -178,8 +183,9 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, end func(text string)) 
 		}
 		w.running = w.happened(o)
 		w.running.sure = true
+		from := s.p.last()
 		waits := s.engine.Handle(r)
-		w.running = nil
+		w.running, wrote = nil, written{from, s.p.last()}
 		if waits || r.Refused {
 			w.unhappened(o)
 		}

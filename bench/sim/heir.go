@@ -25,11 +25,13 @@ type heir struct {
 	later  []*directory.Directory // that have come meanwhile
 }
 
-// takeOverAll takes over from the processes that a new directory names, and then goes on with then.
-func takeOverAll(p *process, d *directory.Directory, then func()) {
+// takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
+func takeOverAll(p *process, before, d *directory.Directory, then func()) {
 	h := &p.heir
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
-		h.yield = yield
+		if h.yield = yield; p.w.o.Whole {
+			exchanged(p, before, d)
+		}
 		for _, f := range d.Former {
 			if f.Member == p.number && f.Log != 0 && !p.dead {
 				remains(p, f.Log)
@@ -49,6 +51,20 @@ func takeOverAll(p *process, d *directory.Directory, then func()) {
 		}
 	}
 	h.resume()
+}
+
+// abdicate is what a process does that hears of its own takeover, as gateway.Follow does: it ends its links, and closes its shards, which its log says.
+func abdicate(p *process) {
+	p.w.Stats.Abdicated++
+	for _, o := range p.partners {
+		o.broken = true
+	}
+	for _, s := range p.shards {
+		if s != nil {
+			s.leave()
+		}
+	}
+	p.settle()
 }
 
 // freeCopies frees the copies of processes that have ended, unless the product keeps them.
@@ -79,10 +95,10 @@ func inherit(p *process, of directory.Process) *replay.State {
 			return nil
 		}
 		used = append(used, c)
-		return c
+		return estate{c}
 	}
-	all, err := takeover.Take(p.env.Where.Load(), of, r, copies, links)
-	if err != nil {
+	all, err := takeover.Take(p.env.Where.Load(), of, estate{r}, copies, links)
+	if err != nil && !p.dead {
 		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
 	}
 	if p.dead {
@@ -150,7 +166,7 @@ func (r *replica) Freeze() bool {
 
 // With implements takeover.Copy.
 func (r *replica) With(f func(takeover.Log)) {
-	if !r.ended {
+	if r.drain(); !r.ended {
 		f(r)
 	}
 }
@@ -175,7 +191,9 @@ func (r *replica) After(position uint64) []byte {
 // Append implements takeover.Log.
 func (r *replica) Append(records []byte) {
 	r.at.w.Stats.Extended++
-	r.take(append(standby.RecordsHead(nil, r.position+uint64(len(records))), records...))
+	frame := append(standby.RecordsHead(nil, r.position+uint64(len(records))), records...)
+	r.take(frame)
+	r.apply(frame)
 }
 
 // holder is a link as a takeover.Link.
@@ -193,9 +211,20 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 			p.heir.resume()
 		}
 	}
-	h.l.exchange(func(r *replica) func() {
+	late := false
+	needs := func() *replica {
+		dead := h.l.to.replicas[w.arbiter.run[question.Of]]
+		if dead.busy() {
+			dead.frozen, late = true, true
+		}
+		return dead
+	}
+	h.l.question(needs, func(r *replica) func() {
 		a, agrees := takeover.Share{}, false
-		if dead := r.at.replicas[w.arbiter.run[question.Of]]; dead != nil {
+		if late {
+			w.Stats.LateHolders++
+		}
+		if dead := needs(); dead != nil {
 			a, agrees = takeover.Answer(r.standby, dead, &question, inherits)
 			if agrees && inherits {
 				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, question.Of, p.number, dead.position)
@@ -207,7 +236,12 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 			p.run(over)
 		}
 	})
-	p.after(shareFor, over)
+	p.after(shareFor, func() {
+		if waits && h.l.questions > 0 {
+			w.Stats.Outrun++
+		}
+		over()
+	})
 	sharing(w, p)
 	if !p.heir.yield(struct{}{}) {
 		return takeover.Share{}, false
@@ -219,7 +253,7 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 func (h holder) End() { h.l.broken = true }
 
 // checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
-// answers for.
+// answers for. A copy that is behind is looked at once it has carried out all.
 func checkHolders(w *World) {
 	d := &w.arbiter.d
 	for i, a := range d.Assignments {
@@ -230,7 +264,7 @@ func checkHolders(w *World) {
 			}
 			in := func(of directory.Process) bool {
 				r := at.replicas[w.arbiter.run[of]]
-				return r != nil && !r.ended && a.IsIn(r.standby.Kept(i))
+				return r != nil && !r.ended && (r.busy() || a.IsIn(r.standby.Kept(i)))
 			}
 			if !in(d.Member(a.Owner).Process) && !slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Member == a.Owner && in(f.Process) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)

@@ -26,8 +26,9 @@ type moment struct {
 	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
 	own   halves
 	// Without op: the epoch under which the shard opens, and when.
-	epoch  uint64
-	opened int64
+	epoch   uint64
+	opened  int64
+	overdue []string // keys that it has then, whose time has come
 }
 
 // happened makes this the moment of o.
@@ -61,8 +62,8 @@ func (w *World) lost(shard int) {
 }
 
 // spoiled notes that a shard has forgotten who watches its keys.
-func (w *World) spoiled(shard int, epoch uint64) {
-	w.history = append(w.history, &moment{shard: shard, sure: true, epoch: epoch, opened: w.now})
+func (w *World) spoiled(s *shardNode, epoch uint64) {
+	w.history = append(w.history, &moment{shard: s.index, sure: true, epoch: epoch, opened: w.now, overdue: s.overdue()})
 }
 
 // What clients are told where there is no reply.

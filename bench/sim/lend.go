@@ -197,6 +197,7 @@ func (g *gift) tick(p *process) {
 		})
 	case g.step == agreed && p.log.Safe() >= g.safe:
 		g.step, g.until = proposing, 0
+		holdUp(p, giftMost)
 		g.tick(p)
 	case g.step == proposing && w.now >= g.until && g.until != 0: // the outcome is unknown, or it was refused
 		g.step = recalling
@@ -235,7 +236,13 @@ func exchanged(p *process, before, d *directory.Directory) {
 			s.engine.EndExport(false)
 			s.heed()
 		case a.Owner == p.number:
-			if r := p.replicas[p.w.arbiter.run[a.Taken]]; r != nil && !r.ended {
+			r := p.replicas[p.w.arbiter.run[a.Taken]]
+			if r.busy() {
+				if await(r, &p.w.Stats.LateGifts); p.dead {
+					return
+				}
+			}
+			if r != nil && !r.ended {
 				got, err := r.standby.Hand(i)
 				if err != nil {
 					p.w.fail("node %d, shard %d: %v", p.number, i, err)

@@ -18,6 +18,7 @@ type link struct {
 	begin        uint64   // the position from which on it brings the log
 	copy         *replica // nil: nothing has come yet
 	unanswered   int      // frames
+	questions    int      // that the partner has acknowledged, and not answered
 	since        int64    // of when they are without a sign of the partner
 	acknowledged func(position uint64)
 }
@@ -38,6 +39,7 @@ type replica struct {
 	parts    []*replica // of processes that its owner has taken over, which have become a part of it
 	frozen   bool       // its owner was taken over
 	ended    bool
+	behind
 }
 
 const (
@@ -77,7 +79,7 @@ func (p *pipe) deliver() {
 	}
 	switch {
 	case p.l.broken:
-	case w.net.cut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil:
+	case w.net.cut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil, p == &p.l.there && p.l.choked():
 		w.after(w.between(20, 200), p.deliver)
 	default:
 		p.queue[0]()
@@ -86,6 +88,9 @@ func (p *pipe) deliver() {
 		}
 	}
 }
+
+// choked tells whether the partner does not read the link, as it has too much to carry out.
+func (l *link) choked() bool { return l.copy != nil && l.copy.paused }
 
 // silent tells whether the link is of no use any more.
 func (l *link) silent() bool {
@@ -134,12 +139,13 @@ func (l *link) open() bool {
 func (l *link) send(frame []byte) {
 	l.exchange(func(r *replica) func() {
 		r.take(frame)
+		r.carryOut(chore{size: len(frame), do: func() { r.apply(frame) }})
 		position := r.position
 		return func() { l.acknowledged(position) }
 	})
 }
 
-// take carries out a frame.
+// take notes how far a frame brings the log.
 func (r *replica) take(frame []byte) {
 	if records, end := standby.Records(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
@@ -147,14 +153,39 @@ func (r *replica) take(frame []byte) {
 		}
 		r.position, r.tail = end, append(r.tail, records...)
 	}
+}
+
+// apply carries out a frame.
+func (r *replica) apply(frame []byte) {
 	if err := r.standby.Frame(frame); err != nil {
 		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.of.number, err)
 	}
 }
 
+// question is exchange for what the partner does once it has carried out all frames before, and those of the copy that needs returns, if that is not nil.
+func (l *link) question(needs func() *replica, f func(r *replica) func()) {
+	l.exchange(func(r *replica) func() {
+		var answer func()
+		late := false
+		r.carryOut(chore{size: 1, needs: needs, do: func() {
+			if answer = f(r); late {
+				r.at.w.Stats.LateAnswers++
+				l.back.put(func() {
+					l.questions--
+					answer()
+				})
+			}
+		}})
+		if late = answer == nil; late {
+			return func() { l.questions++ }
+		}
+		return answer
+	})
+}
+
 // ask asks which shards the partner has, with their epochs, and which are arriving there.
 func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
-	l.exchange(func(r *replica) func() {
+	l.question(nil, func(r *replica) func() {
 		has, arriving := r.standby.Has(), r.standby.Arriving()
 		return func() { then(has, arriving) }
 	})
@@ -162,6 +193,7 @@ func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
 
 // end ends the copy that a process has, and returns what it has come to.
 func (r *replica) end() *replay.State {
+	r.drain()
 	r.frozen, r.ended = true, true
 	all, err := r.standby.Take()
 	if err != nil || r.standby.Differs.Load() {

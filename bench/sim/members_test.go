@@ -1,5 +1,7 @@
 package sim
 
+import "github.com/troupedb/troupe/shard/persist"
+
 // memberKinds are whole worlds in which more befalls members than one failure at a time.
 var memberKinds = []worldKind{
 	{"three", 6, "Seconds Heirs Leaders Extended Held Unshared Takeovers Fills Revived Moved",
@@ -38,6 +40,39 @@ var memberKinds = []worldKind{
 		o.Slices = seed%5 == 0
 		return o
 	}},
+	{"behind", 6, "Queued Choked Outrun LateAnswers LateHeirs LateGifts Takeovers Fills Lent Returned Moved", func(seed uint64) Options {
+		f := Faults{Members: Members{Behind: 0.1}, Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}
+		if seed%2 == 1 {
+			f.Crash, f.Rest = 0, 0.3
+		}
+		return whole(f)(seed)
+	}},
+	{"three behind", 6, "Queued Choked LateHeirs LateHolders Seconds Held Unshared Takeovers Moved",
+		three(Faults{Members: Members{Behind: 0.1}, Move: 0.05, Lag: 0.2, Slow: 0.02})},
+	{"deposed", 6, "Abdicated Takeovers Pauses Moved", whole(Faults{Members: Members{Closing: true}, Pause: 0.2, Move: 0.05, Lag: 0.5, Slow: 0.02})},
+	{"tight", 6, "ClientsStopped StreamsStopped ForOutput ForHeld ForUnsafe Withheld Choked Takeovers Moved Groups",
+		crowd(whole(Faults{Members: Members{Behind: 0.1}, Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.05}))},
+	{"tight disks", 6, "ClientsStopped StreamsStopped ForOutput ForHeld ForUnsafe Withheld SlowSyncs NoRoom Revived Moved",
+		crowd(driven(anything, DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.005, Power: 0.6}, func(*Options) {}))},
+	{"all strains", 6, "ClientsStopped StreamsStopped Choked Outrun LateAnswers LateHeirs Abdicated Takeovers Seconds Lent Jumps Moved Pauses Cuts Panics",
+		func(seed uint64) Options {
+			f := anything
+			f.Behind, f.Closing = 0.1, true
+			switch seed % 5 {
+			case 0:
+				return crowd(three(f))(seed)
+			case 1:
+				f.Rest = 0.3
+			case 2:
+				f.Jump, f.Full = 0.02, 0.005
+			}
+			return crowd(whole(f))(seed)
+		}},
+}
+
+// crowd makes worlds with tight limits, and clients enough to reach them.
+func crowd(make func(seed uint64) Options) func(seed uint64) Options {
+	return with(make, func(o *Options) { o.Faults.Tight, o.Clients, o.Calls = true, 3*o.Clients, 15 })
 }
 
 // whole makes whole worlds with copies.

@@ -137,6 +137,9 @@ func (w *World) strike() {
 	if w.chance(f.Full) {
 		w.someNode().fullUntil = w.now + w.between(50, cutMost)
 	}
+	if w.chance(f.Behind) {
+		slowDown(w.someNode())
+	}
 }
 
 func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }

@@ -22,7 +22,7 @@ type node struct {
 	p            *process                    // nil while none runs
 	disk         *disk.Memory                // what its processes have written, nil: it has none
 	truth        truth                       // what that must have
-	fullUntil    int64                       // so long it has no room for copies
+	strain
 	clocks
 	twin
 }
@@ -61,6 +61,7 @@ type eventLoop struct {
 	tickets    map[uint64]*op     // that the loop drives
 	lastTicket uint64
 	inTurn     bool // a coordinator is at its turn
+	outlets    outlets
 }
 
 // start starts a process.
@@ -126,6 +127,7 @@ func (n *node) crash(ms int64) {
 	}
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
+	holdUp(p, heirMost)
 	end := p.drive.crash(p.written)
 	switch o := &n.w.o; {
 	case p.cut != nil:
@@ -280,13 +282,13 @@ func (p *process) follow(d *directory.Directory) {
 	}
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
 	if !p.joined() {
+		if me := before.Me(); p.w.o.Faults.Closing && me != nil && me.Incarnation == p.incarnation {
+			abdicate(p)
+		}
 		applied()
 		return // it tells of the process before this one
 	}
-	if p.w.o.Whole {
-		exchanged(p, before, d)
-	}
-	takeOverAll(p, d, func() {
+	takeOverAll(p, before, d, func() {
 		arrange(p, before, d)
 		applied()
 	})
@@ -324,9 +326,11 @@ func (p *process) shard(i int) *shardNode {
 // stream is a connection to a process of another node, over which everything of the
 // data path goes. It breaks, and is dialled again.
 type stream struct {
-	to    *process
-	asked map[*forwarded]bool // requests that have no answer yet
-	order []*forwarded
+	to     *process
+	asked  map[*forwarded]bool // requests that have no answer yet
+	order  []*forwarded
+	served *outlet // its other end
+	gated  int     // bytes of orders and answers that wait for the log at this end
 }
 
 // stream returns what leads to a node just now, nil if there is nothing.
@@ -375,7 +379,7 @@ func (p *process) updateStreams(d *directory.Directory) {
 // connect opens a stream at once.
 func (p *process) connect(to *process) {
 	p.suspected[to.number] = false
-	p.streams[to.number] = &stream{to: to, asked: map[*forwarded]bool{}}
+	p.streams[to.number] = &stream{to: to, asked: map[*forwarded]bool{}, served: newOutlet(to, true)}
 }
 
 // dial tries to open a stream, again and again while the directory says that the node

@@ -114,7 +114,7 @@ func (o *partner) tick() {
 		o.leave()
 	case o.fill != nil:
 		o.copyMore()
-	case p.w.now < o.until:
+	case p.w.now < o.until, o.questions > 0:
 	case !o.inSync || bare:
 		o.until = p.w.now + maxSilence
 		p.log.Pass()
@@ -227,6 +227,9 @@ func (o *partner) leave() {
 	if !o.leaves {
 		if o.unanswered > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
 			p.w.Stats.Broken++
+		}
+		if o.choked() && o.silent() {
+			p.w.Stats.Outrun++
 		}
 		o.leaves, o.inSync, o.until = true, false, 0
 	}

@@ -42,6 +42,7 @@ func (w *World) replay() {
 			r.expire(m)
 		case m.op == nil:
 			r.forget(m)
+			r.linger(m)
 		case m.op.members != nil:
 			for _, o := range m.op.members {
 				if !o.apart {

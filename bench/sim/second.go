@@ -8,7 +8,7 @@ import (
 )
 
 // In worlds with three copies two nodes fail within five seconds: any one, and then its heir, the catalog's leader or any other. Nothing
-// may be lost then. A link that breaks meanwhile is a third failure, which may cost a copy. After that the second node only stands still.
+// may be lost then. A link that breaks meanwhile is a third failure, which may cost a copy, and so is a partner that is dropped as it is too far behind. After that the second node only stands still.
 
 const (
 	secondMost = 5000 // between the two failures
@@ -35,7 +35,7 @@ type double struct {
 }
 
 // harmed counts the faults of links.
-func harmed(w *World) int { return w.Stats.Cuts + w.Stats.Broken }
+func harmed(w *World) int { return w.Stats.Cuts + w.Stats.Broken + w.Stats.Outrun }
 
 // strikeTwice lets a node fail, and another one after it.
 func strikeTwice(w *World) {

@@ -38,13 +38,13 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 		}
 		w.times[s.index] = timing{}
 		s.heed()
-		w.spoiled(s.index, assigned.Epoch)
+		w.spoiled(s, assigned.Epoch)
 	} else if s.brought != 0 {
 		if err := e.EndImport(s.p.clock()); err != nil {
 			w.fail("shard %d: %v", s.index, err)
 		}
 		s.heed()
-		w.spoiled(s.index, assigned.Epoch)
+		w.spoiled(s, assigned.Epoch)
 	} else if assigned.Epoch > 1 && w.now > startTime {
 		if w.o.Copies {
 			w.fail("shard %d is lost", s.index)

@@ -49,7 +49,7 @@ func (p *process) replied(o *op, text string) {
 	if p.dead {
 		return
 	}
-	p.gate(p.last(), func() {
+	outletOf(o.client, p).send(p, len(text), written{}, output{p.last(), func() {
 		switch {
 		case saysNothingDone(text):
 			o.undone = true
@@ -65,7 +65,7 @@ func (p *process) replied(o *op, text string) {
 			p.w.Stats.Told++
 		}
 		o.answer(text, o.waits)
-	})
+	}})
 }
 
 // ran notes that a saga has run a task. Once the last one has run, all its locks are there

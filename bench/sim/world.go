@@ -39,6 +39,12 @@ type Members struct {
 	Jump, Freeze float64
 	// Full: a node has no room for copies for a while. It gets none, and may lose those that it has.
 	Full float64
+	// Behind: a node is slow for a while to carry out what it gets for its copies (behind.go).
+	Behind float64
+	// Closing makes a process that hears of its own takeover close its shards. Else it keeps them open until it ends.
+	Closing bool
+	// Tight gives connections limits of held output that are reached all the time (outlet.go). Also in worlds with disks.
+	Tight bool
 	// OldLevel, if not 0, is the catalog.Level of the older version that founds the cluster (version.go).
 	OldLevel uint32
 }
@@ -175,7 +181,11 @@ type Stats struct {
 type Troubles struct {
 	Dropped, Doubled, Slowed, Stalls, Cuts, OneWay, Pauses, Crashes, Restarts, Panics, Late, Skewed int
 	Membership
+	Pressure
 }
+
+// Pressure counts inputs of clients and of streams that were not read at once; of those, for which limit; and commands that were not forwarded for a full stream.
+type Pressure struct{ ClientsStopped, StreamsStopped, ForOutput, ForHeld, ForUnsafe, Withheld int }
 
 // Membership counts what befalls the members of whole worlds.
 type Membership struct {
@@ -185,9 +195,16 @@ type Membership struct {
 	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
 	// lived when the catalog put another one in their place.
 	Twins, Outlasted, Outlived int
+	// Processes that have closed their shards as they were taken over.
+	Abdicated int
 	Strains
 	Changes
+	Lags
 }
+
+// Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
+// The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
+type Lags struct{ Queued, Choked, Outrun, LateAnswers, LateHeirs, LateHolders, LateGifts int }
 
 // Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
 // begun for lack of room, and those that were given up for that.
@@ -278,7 +295,9 @@ func (w *World) Run() (errs []string) {
 		w.after(w.delay(), c.next)
 	}
 	for len(w.errs) == 0 && !w.ended() {
-		w.step()
+		if w.step(); w.o.Faults.Tight {
+			checkLimits(w)
+		}
 	}
 	if len(w.errs) == 0 {
 		w.check()
@@ -410,7 +429,7 @@ func (w *World) settled() bool {
 		return false
 	}
 	for _, n := range w.nodes[1:] {
-		if n.p.sagas.Live() > 0 || n.p.moving() {
+		if n.p.sagas.Live() > 0 || n.p.moving() || n.p.outlets.waits() {
 			return false
 		}
 		for _, s := range n.p.shards {
@@ -424,6 +443,9 @@ func (w *World) settled() bool {
 
 func (w *World) leaks() {
 	for _, n := range w.nodes[1:] {
+		if n.p.outlets.waits() {
+			w.fail("node %d: output waits, or input is not read; the log is safe up to %d of %d", n.number, n.p.written, n.p.last())
+		}
 		if live := n.p.sagas.Live(); live > 0 {
 			w.fail("node %d: %d sagas, or participants, live on", n.number, live)
 		}

@@ -16,6 +16,8 @@ import (
 // records may not be safe yet. While there are more, clients that have a part in it are not read.
 const maxHeld = 64 << 20
 
+var limits = changelog.Limits{Output: SoftOutput, Held: maxHeld, Unsafe: maxHeld}
+
 // Gate is what the connections of a node have to do with its log.
 type Gate struct {
 	Log  *changelog.Log // nil: there is none
@@ -117,8 +119,7 @@ func (o *outlet) Waive() {
 
 // crowded tells whether so much waits for the log that the client is not to be read.
 func (o *outlet) crowded() bool {
-	return o.held != nil && (o.held.Len() >= SoftOutput || o.gate.held.Load() >= maxHeld ||
-		o.gate.Log.Last()-o.gate.Log.Safe() >= maxHeld)
+	return o.held != nil && limits.Crowded(o.held, o.gate.held.Load(), o.gate.Log)
 }
 
 // drop forgets what waits, as the connection has ended.

@@ -10,6 +10,20 @@ type Held struct {
 	gone  int // bytes of buf that Take has returned
 }
 
+// Limits tell when so much waits for a log that connections are not read.
+type Limits struct {
+	Output int    // bytes of output that one connection holds
+	Held   int64  // and all connections of a node
+	Unsafe uint64 // bytes of records that are not safe
+}
+
+// Crowded tells whether a connection that holds output is not to be read. all is how many bytes those of the node hold. One
+// that holds none has no part in it, and is read.
+func (m Limits) Crowded(own *Held, all int64, l *Log) bool {
+	safe := l.Safe() // first, so that it is not beyond the last
+	return own.Len() >= m.Output || all >= m.Held || l.Last()-safe >= m.Unsafe
+}
+
 // part is output that waits for one position.
 type part struct {
 	end   int // in buf

@@ -1,0 +1,161 @@
+package sim
+
+import (
+	"github.com/troupedb/troupe/gateway/partner/takeover"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+// A partner acknowledges what it gets at once. While its node is slow it carries that out later, by the rules of partner/copy.go: frames and
+// questions wait in one queue, the link is not read while that is long, and whoever uses the copy waits until it is empty.
+
+const (
+	// maxBehind is how many bytes of frames may wait to be carried out. With more the link is not read, until half of them are.
+	maxBehind = 1024
+	// drainAfter is after what time the link is not read, if frames keep on coming while somebody waits until all are carried out.
+	drainAfter = 20
+	// paceMost is how long a slow node takes for a frame at most.
+	paceMost = 200
+	// stuckOneIn is how seldom it carries out nothing at all while it is slow, as with one very large frame.
+	stuckOneIn = 3
+	// heldUp is how often a partner is so when its owner crashes or hands shards over: for up to heirMost and giftMost milliseconds.
+	heldUp, heirMost, giftMost = 0.5, 4500, 500
+)
+
+// strain is what a node lacks for its copies.
+type strain struct {
+	fullUntil int64 // so long it has no room
+	slowUntil int64 // so long a frame takes it up to pace milliseconds
+	pace      int64
+	stuck     bool // or all of that time
+}
+
+// behind is what a copy has got and not carried out.
+type behind struct {
+	chores  []chore
+	bytes   int   // of those
+	largest int   // of all there were
+	paused  bool  // the link is not read
+	wanted  int64 // since when somebody waits until all is carried out, 0: nobody does
+}
+
+// chore is a frame or a question.
+type chore struct {
+	size  int
+	needs func() *replica // another copy, for which it waits; nil: none
+	do    func()
+}
+
+// slowDown makes a node slow for a while.
+func slowDown(n *node) {
+	w := n.w
+	n.slowUntil, n.pace, n.stuck = w.now+w.between(50, cutMost), w.between(2, paceMost), w.rng.IntN(stuckOneIn) == 0
+	w.trace("node %d is slow: %+v", n.number, n.strain)
+}
+
+// holdUp makes some partners of a process carry out nothing for up to so long, as their copies are about to be needed.
+func holdUp(p *process, most int64) {
+	w := p.w
+	for _, o := range p.partners {
+		if n := o.to.node; w.o.Faults.Behind > 0 && w.chance(heldUp) {
+			n.slowUntil, n.pace, n.stuck = w.now+w.between(most/2, most), paceMost, true
+			w.trace("node %d is held up: %+v", n.number, n.strain)
+		}
+	}
+}
+
+// slow tells whether a node is slow.
+func slow(n *node) bool { return !n.w.calm && n.w.now < n.slowUntil }
+
+// busy tells whether a copy is behind. nil is not.
+func (r *replica) busy() bool { return r != nil && len(r.chores) > 0 }
+
+// blocked tells whether a chore has to wait for another copy.
+func (c *chore) blocked() bool { return c.needs != nil && c.needs().busy() }
+
+// carryOut carries out a chore now, or later.
+func (r *replica) carryOut(c chore) {
+	w := r.at.w
+	if !r.busy() && !slow(r.at.node) && !c.blocked() {
+		c.do()
+		return
+	}
+	w.Stats.Queued++
+	r.chores, r.bytes, r.largest = append(r.chores, c), r.bytes+c.size, max(r.largest, c.size)
+	if r.bytes > maxBehind+r.largest {
+		w.fail("node %d has %d bytes of the log of %d to carry out", r.at.number, r.bytes, r.of.number)
+	}
+	if r.bytes > maxBehind || r.wanted != 0 && w.now-r.wanted > drainAfter {
+		w.Stats.Choked++
+		r.paused = true
+	}
+	if len(r.chores) == 1 {
+		r.workLater()
+	}
+}
+
+// workLater carries out the next chore in its time, and so on.
+func (r *replica) workLater() {
+	ms, n := int64(1), r.at.node
+	if slow(n) {
+		ms = n.w.between(1, n.pace)
+	}
+	r.at.after(ms, func() {
+		if r.busy() && !(slow(n) && n.stuck) && !r.chores[0].blocked() {
+			r.work()
+		}
+		if r.busy() {
+			r.workLater()
+		} else {
+			checkHolders(n.w)
+		}
+	})
+}
+
+// work carries out the next chore.
+func (r *replica) work() {
+	c := r.chores[0]
+	r.chores, r.bytes = r.chores[1:], r.bytes-c.size
+	if c.do(); !r.busy() {
+		r.wanted = 0
+	}
+	r.paused = r.paused && (r.bytes >= maxBehind/2 || r.wanted != 0)
+}
+
+// drain carries out all at once, for those whose waiting is not simulated. A process that has ended carries out nothing.
+func (r *replica) drain() {
+	if r.at.dead {
+		r.behind = behind{}
+	}
+	for r.busy() {
+		r.work()
+	}
+}
+
+// await waits until a copy has carried out all that has come, or its process has ended, and counts that. It is for the coroutine of an heir.
+func await(r *replica, count *int) {
+	p := r.at
+	if r.busy() {
+		*count++
+		p.w.trace("node %d waits for %d bytes of the log of %d", p.number, r.bytes, r.of.number)
+		r.wanted = p.w.now
+	}
+	for r.busy() && !p.dead {
+		p.after(fastMost, func() { p.heir.resume() })
+		p.heir.yield(struct{}{})
+	}
+}
+
+// estate is a copy as a takeover.Copy of an heir, which waits for it.
+type estate struct{ *replica }
+
+// With implements takeover.Copy.
+func (e estate) With(f func(takeover.Log)) {
+	await(e.replica, &e.at.w.Stats.LateHeirs)
+	e.replica.With(f)
+}
+
+// End implements takeover.Copy.
+func (e estate) End() (*replay.State, error) {
+	await(e.replica, &e.at.w.Stats.LateHeirs)
+	return e.replica.End()
+}
