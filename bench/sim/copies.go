@@ -155,8 +155,6 @@ func (s *shardNode) takeOver(assigned *directory.Assignment) bool {
 		return false
 	}
 	s.adopt(assigned, kept.Data)
-	if err := kept.Past.Restore(s.index, s.engine); err != nil {
-		p.w.fail("node %d, shard %d: %v", p.number, s.index, err)
-	}
+	s.restore(kept.Past)
 	return true
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"log/slog"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator"
@@ -205,10 +206,19 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 		return false
 	}
 	engine.Adopt(s.engine, kept.KS, changelog.Kept, p.clock())
-	if err := p.past.Restore(s.index, s.engine); err != nil {
-		p.w.fail("node %d, shard %d: %v", p.number, s.index, err)
-	}
+	s.restore(p.past)
 	return true
+}
+
+// restore gives a shard its prepared sagas back.
+func (s *shardNode) restore(past *coordinator.Past) {
+	before := s.overdue()
+	if err := past.Restore(s.index, s.engine); err != nil {
+		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
+	}
+	if !s.p.deposed { // what those have set or deleted ends with them
+		s.lingering = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
+	}
 }
 
 // drop forgets a shard that an earlier process had, and another node has now.

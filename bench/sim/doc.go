@@ -69,7 +69,7 @@
 // that were grouped take effect at the moment of their group, one after the other, or,
 // where that was undone, each at one of its own, and never at both.
 //
-// A key whose time has come ends at one moment too, which its shard tells: expiry.go.
+// A key whose time has come ends at one moment too, which its shard tells: expiry.go. If a crash takes that back, DBSIZE counts it until it ends again.
 // Only commands that have one round of steps touch such keys, no RENAME and no script.
 // A shard's time advances as real time does, whatever the clocks of other nodes say.
 //

@@ -63,7 +63,8 @@ func (w *World) lost(shard int) {
 
 // spoiled notes that a shard has forgotten who watches its keys.
 func (w *World) spoiled(s *shardNode, epoch uint64) {
-	w.history = append(w.history, &moment{shard: s.index, sure: true, epoch: epoch, opened: w.now, overdue: s.overdue()})
+	w.history = append(w.history, &moment{shard: s.index, sure: true, epoch: epoch, opened: w.now, overdue: s.lingering})
+	s.lingering = nil
 }
 
 // What clients are told where there is no reply.

@@ -18,7 +18,7 @@ const (
 )
 
 // tight are limits that a few replies reach.
-var tight = changelog.Limits{Output: 24, Held: 48, Unsafe: 64}
+var tight = changelog.Limits{Output: 24, Held: 32, Unsafe: 64}
 
 // outlets are the connections of a process in a tight world.
 type outlets struct {

@@ -12,6 +12,7 @@ type shardNode struct {
 	engine       *engine.Engine
 	brought      uint64   // the move that has brought its data, 0: none
 	revived      []string // keys that had ended, and whose end is undone just now
+	lingering    []string // keys whose time had come in the data that it opens with
 	stalledUntil int64
 	backlog      []func() // what has come meanwhile
 }

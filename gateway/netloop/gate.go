@@ -16,6 +16,7 @@ import (
 // records may not be safe yet. While there are more, clients that have a part in it are not read.
 const maxHeld = 64 << 20
 
+// limits tell when a connection is crowded.
 var limits = changelog.Limits{Output: SoftOutput, Held: maxHeld, Unsafe: maxHeld}
 
 // Gate is what the connections of a node have to do with its log.
