@@ -12,6 +12,7 @@ type shardNode struct {
 	engine       *engine.Engine
 	brought      uint64   // the move that has brought its data, 0: none
 	revived      []string // keys that had ended, and whose end is undone just now
+	lingering    []string // keys whose time had come in the data that it opens with
 	stalledUntil int64
 	backlog      []func() // what has come meanwhile
 }
@@ -38,13 +39,13 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 		}
 		w.times[s.index] = timing{}
 		s.heed()
-		w.spoiled(s.index, assigned.Epoch)
+		w.spoiled(s, assigned.Epoch)
 	} else if s.brought != 0 {
 		if err := e.EndImport(s.p.clock()); err != nil {
 			w.fail("shard %d: %v", s.index, err)
 		}
 		s.heed()
-		w.spoiled(s.index, assigned.Epoch)
+		w.spoiled(s, assigned.Epoch)
 	} else if assigned.Epoch > 1 && w.now > startTime {
 		if w.o.Copies {
 			w.fail("shard %d is lost", s.index)
