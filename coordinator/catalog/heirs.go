@@ -30,10 +30,19 @@ func (v *View) fresh(m *Member) bool { return v.sign(m).Ago <= heirWithin }
 // fit returns the test of who may take over from m now: a member that was heard just now and stays, unless a better one is silent and not down. That
 // is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
 func (v *View) fit(s *State, m *Member) func(*Member) bool {
-	best, _ := s.Heir(m, nil)
+	best := stayingHeir(s, m, nil)
 	return func(by *Member) bool {
 		return v.fresh(by) && !ends(s, by) && slices.Equal(drawbacks(s, m, by), drawbacks(s, m, best))
 	}
+}
+
+// stayingHeir is State.Heir, but passes over members that end if another one has all shards.
+func stayingHeir(s *State, m *Member, fit func(*Member) bool) *Member {
+	heir, whole := s.Heir(m, func(by *Member) bool { return !ends(s, by) && (fit == nil || fit(by)) })
+	if !whole {
+		heir, _ = s.Heir(m, fit)
+	}
+	return heir
 }
 
 // takeOver returns the entry that lets heir take over from m.

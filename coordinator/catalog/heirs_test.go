@@ -45,6 +45,8 @@ func TestTakeOvers(t *testing.T) {
 		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Resting = true }},
 		{name: "the only one rests, and has a shard to lend", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
 			change: func(s *State) { s.ByID(id("b")).Resting, s.shards[1].Owner = true, 2 }},
+		{name: "the first rests, and has no shards", copies: "ab ac bc", down: "a", want: "3 takes over from 1, process 1",
+			change: func(s *State) { s.ByID(id("b")).Resting = true }},
 		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].Bare = true }},
 		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
 	} {
@@ -94,6 +96,21 @@ func TestHeirEndsFirst(t *testing.T) {
 	}
 	if err := s.goOn(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Owner != 2 {
 		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Owner, err)
+	}
+}
+
+// TestForgetWhileHeirEnds: the copy at a member that stays takes over from one that is forgotten.
+func TestForgetWhileHeirEnds(t *testing.T) {
+	s, apply := founded(t, 2, "a", "b", "c")
+	copied(t, s, apply, "ab ac bc")
+	apply(NewRest(s.ByID(id("b")), false, 1))
+	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+	forget, err := s.NewForget(id("a"), nil, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := apply(s.Before(forget, View{})); r.Refused != Accepted || s.shards[0].Owner != 3 {
+		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Owner)
 	}
 }
 

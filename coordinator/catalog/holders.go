@@ -102,7 +102,7 @@ func listed(s *State) []directory.Member {
 
 // lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too.
 func lastHeir(s *State, m *Member, fit func(*Member) bool) *Member {
-	heir, _ := s.Heir(m, fit)
+	heir := stayingHeir(s, m, fit)
 	if by := s.ByNumber(m.StoredAt); heir == nil && by != nil && by.State != directory.Down {
 		return by
 	}

@@ -143,3 +143,25 @@ func TestAloneIsTakenOver(t *testing.T) {
 	}
 	g.wait("the news", n.isDeposed)
 }
+
+// TestForgetKeepsCopy: a node is not forgotten with its data while the only copy of that is at a member that ends.
+func TestForgetKeepsCopy(t *testing.T) {
+	t.Parallel()
+	g := of(t, 3)
+	g.voters(3)
+	g.carry()
+	g.all("shards", func(n *node) bool { return n.Owned() == 4 })
+	g.still()
+	lost, other, heir := g.nodes[2], g.nodes[0], g.start(g.joiner())
+	g.all("the new member", func(n *node) bool { return len(n.Directory().Members) == 4 })
+	g.copyAt(lost, heir)
+	if err := Rest(within(t), heir.Cluster); err != nil {
+		t.Fatal(err)
+	}
+	number := lost.Directory().Self
+	g.cut(lost, true)
+	g.wait("it is down", func() bool { return other.Directory().Member(number).State == directory.Down })
+	if err := other.Forget(within(t), number); !errors.Is(err, catalog.HeirFirst) {
+		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Directory()))
+	}
+}

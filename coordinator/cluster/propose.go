@@ -72,8 +72,10 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 	if first, refused := judged(c, e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if first != nil {
-		if _, err := c.proposeHere(ctx, first); err != nil {
+		if r, err := c.proposeHere(ctx, first); err != nil {
 			return catalog.Result{}, err
+		} else if r.Refused == catalog.UnfitTarget && e.GetForget() != nil { // the shards would open empty, though there is a copy
+			return catalog.Result{Refused: catalog.HeirFirst}, nil
 		}
 	}
 	e.Request = rand.Uint64()
