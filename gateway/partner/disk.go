@@ -131,7 +131,7 @@ func (k keeper) run() {
 			due, was := k.due(c), c.disk
 			c.mu.Unlock()
 			if due {
-				c.with(func() { k.renew(c) })
+				c.with(func() { k.rewrite(c, d) })
 			}
 			if due || was.needed != 0 || was.files != nil && was.whole != d.Layout() && whole(d, c) {
 				k.save(c, d)
@@ -227,6 +227,14 @@ func (k keeper) due(c *copied) bool {
 		return f.Bytes() > max(k.o.Disk.Least(), 2*c.disk.saved, 2*c.weighed.Load().Used())
 	}
 	return !c.disk.failed.IsZero() && time.Since(c.disk.failed) > diskAgain
+}
+
+// rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
+func (k keeper) rewrite(c *copied, d *directory.Directory) {
+	if c.disk.files != nil && whole(d, c) && standby.Unsaved(c.standby) == 0 {
+		c.disk.whole = d.Layout()
+	}
+	k.renew(c)
 }
 
 // renew begins to write a copy anew. Call it in copied.with.

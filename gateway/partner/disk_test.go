@@ -187,6 +187,30 @@ func TestHandedIsDurable(t *testing.T) {
 	}
 }
 
+// TestRewriteHoldsNothingUp: files are written anew just after shards have moved. Shards are handed over meanwhile, if the older files have them.
+func TestRewriteHoldsNothingUp(t *testing.T) {
+	p := newPair(t, 1, onDisk(t.TempDir()))
+	p.work(100)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	d := *p.where.Load()
+	d.Self, d.Members = 2, []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+	d.Members[0].Copies[0] = directory.Copy{Member: 2, Process: 2}
+	k, c := keeper{p.partner}, p.partner.copyOf(1)
+	for _, lacks := range []uint64{shards, 0} {
+		c.with(func() {
+			if c.disk.whole = 0; lacks > 0 {
+				c.standby.Unsave()
+			}
+			k.rewrite(c, &d)
+		})
+		if got := k.unsaved(c); got != lacks {
+			t.Errorf("the files lack %d shards, not %d", got, lacks)
+		}
+		k.save(c, &d)
+	}
+}
+
 // TestHandedIsNotReplaced: the owner hears that it may replace the copy only once what it has handed over is among the partner's own data on the disk.
 func TestHandedIsNotReplaced(t *testing.T) {
 	var secured atomic.Bool
