@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"time"
 
@@ -103,7 +104,13 @@ func (h host) Heir(p directory.Process) (directory.Process, participant.Standing
 }
 
 // Missing implements participant.Host.
-func (h host) Missing() bool { return h.n.env.Where.Load().Missing() }
+func (h host) Missing() bool {
+	d := h.n.env.Where.Load()
+	return d.Missing() || slices.ContainsFunc(d.Members, func(m directory.Member) bool {
+		standing := h.standing(d, &m)
+		return standing == participant.Away || standing == participant.Cut
+	})
+}
 
 // Log implements participant.Host.
 func (h host) Log() *changelog.Log { return h.n.base.Log() }
@@ -117,6 +124,8 @@ func (h host) standing(d *directory.Directory, m *directory.Member) participant.
 		return participant.Up
 	case m.State == directory.Down:
 		return participant.Down
+	case cutOff(h.n.peers, m.Number):
+		return participant.Cut
 	case !h.n.peers.Reachable(m.Number):
 		return participant.Away
 	}

@@ -228,7 +228,7 @@ func (n *Coordinators) whole() bool {
 	d := n.env.Where.Load()
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.State == directory.Down || n.peers != nil && m.Number != d.Self && n.peers.Suspected(m.Number) {
+		if m.State == directory.Down || n.peers != nil && m.Number != d.Self && (n.peers.Suspected(m.Number) || cutOff(n.peers, m.Number)) {
 			return false
 		}
 	}

@@ -27,13 +27,15 @@ type Peers interface {
 	// connection to it.
 	Suspected(to directory.Number) bool
 	Reachable(to directory.Number) bool
+	// Unreached returns for how many milliseconds there has been no way to a node, 0 if there is one.
+	Unreached(to directory.Number) int64
 }
 
 // SetPeers sets how other nodes are reached. Call it before there are any.
 func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 
 // order sends an order to the participant at a member's process, and returns the answer if
-// that is known at once. If there is no connection yet the order counts as lost, and is sent
+// that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
 func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process, o *engine.Order) *engine.Answer {
 	where := n.env.Where.Load()
@@ -59,11 +61,18 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process,
 	case m.State == directory.Down:
 		return away(where, to, o, engine.AnswerDown)
 	case !n.env.Eras.Early(p, o.Era) && (d != nil && d.Order(to, o) || n.peers.Order(to, o)):
+		return nil
+	case cutOff(n.peers, to):
+		return &engine.Answer{Kind: engine.AnswerCut}
 	case n.peers.Suspected(to), n.base.Now()-o.Now > reachPatience:
 		return away(where, to, o, engine.AnswerUnreachable)
 	}
-	return nil
+	return &engine.Answer{Kind: engine.AnswerUnsent}
 }
+
+// cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
+// will take it over, and nothing is to wait for it. It says nothing of what that node has done.
+func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= reachPatience }
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
@@ -83,7 +92,7 @@ func moved(o *engine.Order) *engine.Answer {
 }
 
 // reachPatience is how long after its call a saga waits for a stream to a node that is not
-// suspected, in milliseconds.
+// suspected, and how long the way to one is lost before it is cutOff, in milliseconds.
 const reachPatience = 5000
 
 // Order carries out an order of another node, and returns the answer if that is known at
@@ -112,10 +121,14 @@ func tell(n *Coordinators, a *engine.Answer, from directory.Process) {
 		n.Take(a)
 		return
 	}
-	if (host{n, 0}).Standing(to) >= participant.Down {
-		if a.Kind == engine.AnswerHanded { // its client is gone, or will wait anew
+	if standing := (host{n, 0}).Standing(to); standing >= participant.Cut {
+		how := engine.TaskAbort // its client is gone, or will wait anew
+		if standing == participant.Cut {
+			how = engine.TaskWithdraw
+		}
+		if a.Kind == engine.AnswerHanded {
 			n.base.Run(a.Shard, func(e *engine.Engine) {
-				e.Do(&engine.Task{Kind: engine.TaskAbort, Saga: a.Saga, Now: n.base.Now()})
+				e.Do(&engine.Task{Kind: how, Saga: a.Saga, Now: n.base.Now()})
 			})
 		}
 		return

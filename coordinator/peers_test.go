@@ -20,6 +20,7 @@ type fakePeers struct {
 	mu        sync.Mutex
 	cut       bool
 	suspected bool
+	unreached int64
 	said      []string
 	orders    []*engine.Order
 }
@@ -68,6 +69,12 @@ func (p *fakePeers) Reachable(directory.Number) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.cut
+}
+
+func (p *fakePeers) Unreached(directory.Number) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.unreached
 }
 
 // take returns what was said since the last take.
@@ -154,7 +161,7 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 		t.Errorf("said %q", said)
 	}
 	p.cut = true
-	if a := order(2, 2); a != nil { // there will be a way soon
+	if a := order(2, 2); a == nil || a.Kind != engine.AnswerUnsent { // there will be a way soon
 		t.Errorf("answered %+v at once", a)
 	}
 	p.suspected = true
@@ -165,6 +172,10 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 	now -= reachPatience + 1000
 	if a := order(2, 2); a == nil || a.Kind != engine.AnswerUnreachable {
 		t.Errorf("of a node without a way for long: %+v", a)
+	}
+	p.unreached = reachPatience
+	if a := order(2, 2); a == nil || a.Kind != engine.AnswerCut {
+		t.Errorf("of a node that is cut off: %+v", a)
 	}
 }
 

@@ -38,7 +38,7 @@ var largeTypes = map[string]size{
 	"coordinator/script.vm":         {19, 180},
 	"gateway.Config":                {19, 1},
 	"gateway/netloop.loop":          {21, 20},
-	"gateway/peer.Net":              {18, 40},
+	"gateway/peer.Net":              {18, 39},
 	"gateway/peer.stream":           {19, 22},
 	"gateway/pubsub.Hub":            {17, 46},
 	"gateway/session.Server":        {21, 38},

@@ -26,7 +26,7 @@ func (n *network) send(from, to directory.Number, deliver func()) {
 	if from != 0 && to != 0 && from != to {
 		if w.crossed++; w.crossed == w.o.CutAt {
 			w.Stats.Cuts++
-			n.sever([][2]directory.Number{{from, to}, {to, from}}, linkTime)
+			n.sever([][2]directory.Number{{from, to}, {to, from}}, w.o.cutFor())
 		}
 	}
 	copies := 1
@@ -88,7 +88,7 @@ func (n *network) notice(at, about directory.Number) {
 	}
 	n.w.after(n.w.between(200, 1500), func() {
 		if p := n.w.nodes[at].p; p != nil && (n.cut(at, about) || n.cut(about, at)) {
-			p.broken(about, true)
+			p.broken(about, !n.w.o.Lasting)
 		}
 	})
 }

@@ -40,10 +40,10 @@ type process struct {
 	sagas *coordinator.Coordinators
 	eventLoop
 	storage
-	shards    []*shardNode // nil: it was never here
-	streams   []*stream    // by number, nil: none just now
-	moves     []*move      // by shard, of which it is the source
-	suspected []bool       // by number: the node is taken not to answer
+	shards  []*shardNode // nil: it was never here
+	streams []*stream    // by number, nil: none just now
+	moves   []*move      // by shard, of which it is the source
+	reach
 }
 
 // standing is what the catalog's leader hears of a process, and what that has from it.
@@ -79,10 +79,10 @@ func (n *node) start() {
 	n.started = w.now
 	p := &process{
 		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), eventLoop: eventLoop{submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{}},
-		shards:    make([]*shardNode, w.o.Setup.shards),
-		streams:   make([]*stream, len(w.nodes)),
-		moves:     make([]*move, w.o.Setup.shards),
-		suspected: make([]bool, len(w.nodes)),
+		shards:  make([]*shardNode, w.o.Setup.shards),
+		streams: make([]*stream, len(w.nodes)),
+		moves:   make([]*move, w.o.Setup.shards),
+		reach:   reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
 	p.version = someVersion(n)
 	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
@@ -347,7 +347,7 @@ func (p *process) broken(to directory.Number, suspected bool) {
 	if s == nil {
 		return
 	}
-	p.streams[to] = nil
+	p.streams[to], p.lost[to] = nil, p.w.now
 	p.w.trace("node %d: the stream to %d is broken", p.number, to)
 	for _, f := range s.order {
 		if s.asked[f] {
@@ -367,6 +367,11 @@ func (p *process) updateStreams(d *directory.Directory) {
 		}
 		if s := p.streams[m.Number]; s != nil && (m.State == directory.Down || s.to.incarnation != m.Incarnation) {
 			p.broken(m.Number, false)
+		}
+		if m.State == directory.Down {
+			p.lost[m.Number] = 0
+		} else if p.lost[m.Number] == 0 {
+			p.lost[m.Number] = p.w.now
 		}
 		p.dial(m.Number)
 	}

@@ -90,7 +90,7 @@ var worldKinds = slices.Concat([]worldKind{
 		cluster(Faults{
 			Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
-}, driveKinds, memberKinds)
+}, driveKinds, memberKinds, pairKinds)
 
 // with changes the options that make returns.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {

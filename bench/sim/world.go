@@ -81,6 +81,8 @@ type Arrow struct {
 	// CutAt cuts the link of the message of this number that crosses the network, in
 	// both directions, for linkTime.
 	CutAt int
+	// Lasting makes that cut last for longer than anybody may wait. No node suspects another, as a third one reaches both.
+	Lasting bool
 }
 
 // Times in milliseconds.
@@ -93,7 +95,8 @@ const (
 	shardTick   = 100 // of shards
 	faultTick   = 100
 	cutMost     = 6000
-	linkTime    = 1500 // of the link that Options.CutAt cuts
+	linkTime    = 1500   // of the link that Options.CutAt cuts
+	lastingTime = 40_000 // the same, if it is Lasting
 	pauseMost   = 10000
 	downMost    = 5000 // between a crash and the next start of the process
 	// convalescence is how long after a node was in trouble no other gets into any.

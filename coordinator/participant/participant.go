@@ -42,7 +42,7 @@ type vote struct {
 	undecided []directory.Process // participants whose Yes is still wanted
 	bound     bool                // its Yes has been given, or is being counted, or may have been by an earlier process
 	alone     bool                // the coordinator has failed
-	missed    int                 // how often others were asked while one was down
+	missed    int                 // how often others were asked while one was down, or cut off
 }
 
 // end is of a participant that has ended.

@@ -28,7 +28,7 @@ type Host interface {
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
 	// has taken that over, or a later one of its member, which has p's data from its disk.
 	Heir(p directory.Process) (directory.Process, Standing)
-	// Missing tells whether a member is down that may come back with its data.
+	// Missing tells whether a member is down that may come back with its data, or is out of reach: it may ask later.
 	Missing() bool
 	// Log keeps what participants have promised; nil: that ends with the process.
 	Log() *changelog.Log
@@ -40,6 +40,7 @@ type Standing uint8
 const (
 	Up   Standing = iota
 	Away          // it does not answer this node just now
+	Cut           // it has not for seconds, and is not down: it may do anything that one does that is up
 	Down          // its lease has run out; it may come back with all that it has
 	Gone          // for good, with all that it had in memory
 )

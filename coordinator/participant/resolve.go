@@ -251,7 +251,10 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	}
 	ask, o := slices.Clone(p.undecided), engine.Order{Kind: engine.OrderAsk, Saga: p.saga, Attempt: p.attempt, From: self}
 	var doubt []engine.Work
-	if !decided && slices.ContainsFunc(ask, n.isDown) {
+	if cut := n.anyIs(Cut, ask); !decided && (cut || n.anyIs(Down, ask)) {
+		if cut { // it has been waited for already
+			p.missed = max(p.missed, doubtAfter-1)
+		}
 		if p.missed++; p.missed == doubtAfter {
 			doubt = slices.Clone(p.branches)
 		}
@@ -270,7 +273,10 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	}
 }
 
-func (n *Participants) isDown(p directory.Process) bool {
-	_, standing := n.host.Heir(p)
-	return standing == Down
+// anyIs tells whether one of those who answer for these processes has this standing.
+func (n *Participants) anyIs(standing Standing, of []directory.Process) bool {
+	return slices.ContainsFunc(of, func(p directory.Process) bool {
+		_, has := n.host.Heir(p)
+		return has == standing
+	})
 }

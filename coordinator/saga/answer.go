@@ -56,7 +56,7 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 		c.abortedAt(l)
 	case engine.AnswerCommitted:
 		c.committedAt(l)
-	case engine.AnswerLost, engine.AnswerDown, engine.AnswerUnreachable:
+	case engine.AnswerLost, engine.AnswerDown, engine.AnswerUnreachable, engine.AnswerCut:
 		c.missed(l, a.Kind)
 	}
 }
@@ -84,8 +84,9 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 		c.over = true
 	case why != engine.AnswerLost && c.phase == committing:
 		c.keepFor(l)
-	case why == engine.AnswerUnreachable: // it will be reached, or be down
+	case why == engine.AnswerUnreachable: // it will be reached, or be down or cut off
 	default: // it is gone, or asks this node when it is back, and is told to abort
+		l.cut = why == engine.AnswerCut
 		c.settle(l, l.kind)
 	}
 }
@@ -186,13 +187,13 @@ func (c *Coordinator) aborted() {
 			c.sendEnd(i, engine.OrderAbort)
 			return
 		}
-		// All others went down that were asked to prepare, and some will be back with what they have promised. Until
+		// All others went down or are cut off that were asked to prepare, and some will be back with what they have promised. Until
 		// then the participant on this node keeps its keys.
 		c.port.Order(c.links[i].to, c.links[i].process, c.head(engine.OrderResolve))
 		c.inDoubt = true
 	}
 	switch {
-	case c.voting(): // all that were asked have gone down: they may have committed before
+	case c.voting(): // all that were asked have gone down or are cut off: they may have committed before
 		c.fail(ErrUnknown)
 		c.phase.to(ended)
 	case c.failure != "":

@@ -19,6 +19,7 @@ type link struct {
 	owed    bool             // it has not heard yet that it must keep the outcome, see participant.Eras.Owe
 	quiet   bool             // since the last tick nothing was sent
 	stuck   bool             // it waits for locks
+	cut     bool             // it could not be told to abort, and is not down
 	wrote   bool
 
 	// What the last round has answered.
@@ -51,11 +52,11 @@ func (list links) from(p directory.Process, e *Env) int {
 	})
 }
 
-// promised tells whether a participant on another node may have promised to commit, and keep that on its disk.
+// promised tells whether a participant on another node may have promised to commit, and keep that: on its disk, or as it is only cut off.
 func (list links) promised(d *directory.Directory) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
 		m, _ := d.Heir(l.process)
-		return l.voted && l.reached && m != nil && m.Number != d.Self && m.Disk != 0
+		return l.voted && l.reached && m != nil && m.Number != d.Self && (m.Disk != 0 || l.cut)
 	})
 }
 

@@ -80,7 +80,7 @@ func (c *Coordinator) send(steps []Step, to *reply.Writer) {
 	}
 	for i := range c.links {
 		if i != self && (first || c.concerns(i)) {
-			c.sendRun(i, vote)
+			c.sendRun(i, vote && !c.over) // else one has refused at once, perhaps the one here, which would count as prepared
 		}
 	}
 	c.known, c.whole = nil, nil

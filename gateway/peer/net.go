@@ -77,7 +77,7 @@ type Net struct {
 	dialled map[directory.Number]*dialled
 	ready   [directory.MaxMembers + 1]atomic.Pointer[[]*stream]
 
-	suspected [directory.MaxMembers + 1]atomic.Bool
+	reach
 
 	topics   map[Topic]Listener // set before streams are opened
 	asks     asks
@@ -148,6 +148,7 @@ func (n *Net) opened(ctx context.Context, s *stream) bool {
 		list = append(list, *was...)
 	}
 	n.ready[s.to].Store(&list)
+	n.lost[s.to].Store(nil)
 	n.mu.Unlock()
 	s.loop.streams[s.to] = s
 	if n.messages.onOpen != nil && len(list) == 1 {
@@ -166,6 +167,9 @@ func (n *Net) broken(s *stream) {
 		}
 	}
 	n.ready[s.to].Store(&list)
+	if len(list) == 0 {
+		n.lose(s.to, 0)
+	}
 	n.asks.fail(s)
 }
 
@@ -190,6 +194,7 @@ func (n *Net) Update(d *directory.Directory) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Number != d.Self && m.State != directory.Down && n.dialled[m.Number] == nil {
+			n.lost[m.Number].Store(new(time.Now())) // the time for which it was down does not count
 			n.dialled[m.Number] = n.dial(*m)
 		}
 	}
@@ -203,9 +208,6 @@ func (n *Net) Suspect(number directory.Number, suspected bool) {
 		n.sever(number)
 	}
 }
-
-// Suspected tells whether a peer is suspected to be down.
-func (n *Net) Suspected(number directory.Number) bool { return n.suspected[number].Load() }
 
 // sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
 func (n *Net) sever(number directory.Number) {
@@ -304,7 +306,7 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 			return nil
 		}
 		netloop.Probe(c)
-		watch(c)
+		watch(s)
 		return closing{s, over}
 	})
 	return over, err

@@ -1,24 +1,53 @@
 package peer
 
 import (
+	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/netloop"
 )
 
-// lookEvery is how often a stream looks whether the way to its peer is lost.
-const lookEvery = time.Second
+const (
+	// lookEvery is how often a stream looks whether the way to its peer is lost.
+	lookEvery = time.Second
+	// lostFor is about how long a way has been lost when a stream finds that out.
+	lostFor = 3500 * time.Millisecond
+)
 
-// watch ends a stream, on its loop, once the way to the peer is lost. Neither gossip nor the catalog tell of that as long as other
+// reach is what is known of the ways to peers, by their numbers.
+type reach struct {
+	suspected [directory.MaxMembers + 1]atomic.Bool
+	lost      [directory.MaxMembers + 1]atomic.Pointer[time.Time] // since when there is no way; nil: there is one
+}
+
+// Suspected tells whether a peer is suspected to be down.
+func (r *reach) Suspected(number directory.Number) bool { return r.suspected[number].Load() }
+
+// Unreached returns for how many milliseconds there has been no way to a peer that is not down, 0 if there is one.
+func (r *reach) Unreached(number directory.Number) int64 {
+	if since := r.lost[number].Load(); since != nil {
+		return time.Since(*since).Milliseconds()
+	}
+	return 0
+}
+
+// lose notes that the way to a peer was lost so long ago, unless that is known. It holds until a stream is opened.
+func (r *reach) lose(number directory.Number, ago time.Duration) {
+	r.lost[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
+}
+
+// watch ends all streams to a peer once one of them has lost its way, on whose loop it runs. Neither gossip nor the catalog tell of that as long as other
 // nodes reach the peer, and requests would wait until the way is back.
-func watch(c *netloop.Conn) {
+func watch(s *stream) {
 	time.AfterFunc(lookEvery, func() {
-		c.Post(func() {
-			if netloop.Lost(c) {
-				netloop.Abort(c)
+		s.conn.Post(func() {
+			if netloop.Lost(s.conn) {
+				s.net.lose(s.to, lostFor)
+				s.net.sever(s.to)
 				return
 			}
-			watch(c)
+			watch(s)
 		})
 	})
 }

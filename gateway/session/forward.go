@@ -221,6 +221,8 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
+	case remote && srv.Streams.Unreached(assigned.Owner) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
+		return errNodeBusy, false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)
 	case w.fenced:

@@ -91,6 +91,8 @@ func (e *Engine) Do(t *Task) {
 	case t.Kind == TaskRun:
 		e.begin(b, t)
 	case b == nil || b.attempt != t.Attempt:
+	case t.Kind == TaskWithdraw:
+		withdraw(e, b)
 	case t.Kind == TaskDoubt:
 		beginDoubt(e, b)
 	default:

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// A saga is in doubt here if it is prepared, and only a node that is down knows whether it has committed. Its keys
+// A saga is in doubt here if it is prepared, and only a node that is down, or cut off, knows whether it has committed. Its keys
 // stay locked until that is back, which may take long. So nobody waits for them: commands are refused, and fail in
 // good time, and other sagas are told.
 

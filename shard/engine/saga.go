@@ -188,6 +188,10 @@ const (
 	AnswerDown
 	// AnswerUnreachable: its node does not answer now.
 	AnswerUnreachable
+	// AnswerCut: there has been no way to its node for seconds. That is not down: it goes on, and others may reach it.
+	AnswerCut
+	// AnswerUnsent: there may be a way with the next tick.
+	AnswerUnsent
 )
 
 // Coordinators takes answers of shards that are not the result of a task. Answer is called while the

@@ -39,11 +39,12 @@ type Outcome struct {
 type TaskKind uint8
 
 const (
-	TaskRun    TaskKind = iota // locks keys and runs steps
-	TaskCommit                 // makes the saga's changes final and unlocks its keys
-	TaskAbort                  // undoes the changes and unlocks the keys
-	TaskRetry                  // is TaskAbort for a saga that runs again at once
-	TaskDoubt                  // tells that the saga is in doubt, and nobody should wait for its keys
+	TaskRun      TaskKind = iota // locks keys and runs steps
+	TaskCommit                   // makes the saga's changes final and unlocks its keys
+	TaskAbort                    // undoes the changes and unlocks the keys
+	TaskRetry                    // is TaskAbort for a saga that runs again at once
+	TaskDoubt                    // tells that the saga is in doubt, and nobody should wait for its keys
+	TaskWithdraw                 // unlocks a key that was offered to a waiter, whose node is out of reach
 )
 
 // TaskResult is the result of a task.

@@ -273,6 +273,20 @@ func (e *Engine) offer(k *keyspace.Key, w waiting) serving {
 	return handedOver
 }
 
+// withdraw gives a key to others that was offered to a waiter. The offer is still repeated: the waiter has left the queue, and
+// would wait for ever. Once it hears of it, its saga locks the key as any other does, and sees what is left.
+func withdraw(e *Engine, b *branch) {
+	if b.reads { // it was withdrawn before
+		return
+	}
+	b.reads = true
+	e.branches.writers--
+	e.release(b.saga)
+	e.ready = append(append(e.ready, b.serve...), b.behind...)
+	b.serve, b.behind = nil, nil
+	e.ServeReady()
+}
+
 // handOver locks the key for the waiter's saga.
 func (e *Engine) handOver(k *keyspace.Key, w waiting) serving {
 	if !w.Claim() {

@@ -110,7 +110,7 @@ func TestMalformedAnswers(t *testing.T) {
 	for name, a := range map[string]*engine.Answer{
 		"lost, as no shard says":        {Kind: engine.AnswerLost},
 		"unreachable, as no shard says": {Kind: engine.AnswerUnreachable},
-		"a kind that is none":           {Kind: engine.AnswerUnreachable + 1},
+		"a kind that is none":           {Kind: engine.AnswerUnsent + 1},
 		"a shard that is none":          {Kind: engine.AnswerHanded, Shard: shards},
 		"an end beyond the replies":     {Kind: engine.AnswerRan, Out: []byte("+OK\r\n"), Ends: []int{6}},
 		"ends that go back":             {Kind: engine.AnswerRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},

@@ -1,0 +1,25 @@
+package sim
+
+import "github.com/troupedb/troupe/actors/directory"
+
+// reach is what a process knows of the ways to other nodes, by their numbers.
+type reach struct {
+	suspected []bool  // the node is taken not to answer
+	lost      []int64 // since when there is no stream, if there is none; 0: the node is down
+}
+
+// Unreached implements coordinator.Peers.
+func (l links) Unreached(to directory.Number) int64 {
+	if l.p.streams[to] != nil || l.p.lost[to] == 0 {
+		return 0
+	}
+	return l.p.w.now - l.p.lost[to]
+}
+
+// cutFor returns for how long the link is cut that CutAt names.
+func (a *Arrow) cutFor() int64 {
+	if a.Lasting {
+		return lastingTime
+	}
+	return linkTime
+}

@@ -1,0 +1,148 @@
+package coordinator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// cutFor makes the other nodes out of reach since so many milliseconds; 0: they are reached.
+func (p *fakePeers) cutFor(millis int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut, p.unreached = millis > 0, millis
+}
+
+// ticking makes time pass for the rig's sagas until the test ends.
+func (r *rig) ticking() {
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	r.t.Cleanup(func() { close(stop); <-stopped })
+	go func() {
+		defer close(stopped)
+		for now := time.Now().UnixMilli(); ; now += beatMillis {
+			select {
+			case <-stop:
+				return
+			case <-time.After(time.Millisecond):
+			}
+			r.sagas.Tick(now)
+			r.on(here, func(e *engine.Engine) { e.Tick(now) })
+		}
+	}()
+}
+
+func (r *rig) until(what string, holds func() bool) {
+	r.t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			r.t.Fatal("never came:", what)
+		}
+	}
+}
+
+// mset begins an MSET of a key here and one there, and returns where its reply comes.
+func (r *rig) mset(value string) chan string {
+	call, replied := r.call([]string{"MSET", r.nameAt(here), value, r.nameAt(there), value}), make(chan string, 1)
+	call.Now = time.Now().UnixMilli()
+	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
+	return replied
+}
+
+// inDoubt cuts the way to a node that was asked to prepare, and returns that order once the key here is in doubt.
+func (r *rig) inDoubt(p *fakePeers) (run *engine.Order) {
+	r.t.Helper()
+	replied := r.mset("1")
+	r.until("an order to prepare", func() bool {
+		for _, run = range p.sent() {
+			if len(run.Prepare) > 0 {
+				return true
+			}
+			// This node's shard was busy, so the saga needs another round.
+			r.sagas.Take(&engine.Answer{Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
+		}
+		return false
+	})
+	p.cutFor(reachPatience)
+	r.ticking()
+	r.until("the reply", func() bool { return len(replied) > 0 })
+	if got := <-replied; got != "-"+string(saga.ErrUnknown) {
+		r.t.Errorf("MSET: %s", got)
+	}
+	if got := r.submit(r.call([]string{"MGET", r.nameAt(here)})); got != "-"+string(saga.ErrDown) {
+		r.t.Fatalf("MGET: %s", got)
+	}
+	return run
+}
+
+// A node that is cut off has said neither yes nor no: the saga ends here as it does there.
+func TestCutDecidesNothing(t *testing.T) {
+	for vote, want := range map[engine.OrderKind]string{engine.OrderYes: "*1 $1 1", engine.OrderNo: "*1 $-1"} {
+		r, p := newPeerRig(t)
+		run := r.inDoubt(p)
+		if !(host{r.sagas, 0}).Missing() {
+			t.Error("outcomes may be forgotten that the other node will ask for")
+		}
+		p.cutFor(0)
+		r.sagas.Order(&engine.Order{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
+		if got := r.submit(r.call([]string{"MGET", r.nameAt(here)})); got != want {
+			t.Errorf("after vote %d: %s", vote, got)
+		}
+	}
+}
+
+// If this node went down, others would take its participant for prepared. So they are not asked to be if it has refused.
+func TestNobodyPreparesAfterARefusalHere(t *testing.T) {
+	r, p := newPeerRig(t)
+	r.inDoubt(p)
+	p.cutFor(0)
+	for range 20 { // the shard may be busy, and refuse later
+		replied := r.mset("2")
+		r.until("the reply", func() bool {
+			if slices.ContainsFunc(p.sent(), func(o *engine.Order) bool { return len(o.Prepare) > 0 }) {
+				t.Fatal("the other node is asked to prepare")
+			}
+			return len(replied) > 0
+		})
+	}
+}
+
+// What has never left this node was certainly not done, and its keys are free.
+func TestCutBeforeTheSaga(t *testing.T) {
+	r, p := newPeerRig(t)
+	p.cutFor(1)
+	replied := r.mset("1")
+	r.until("the key is locked", func() (locked bool) {
+		r.on(here, func(e *engine.Engine) { locked = e.AnyLocked() })
+		return locked
+	})
+	p.cutFor(reachPatience)
+	r.ticking()
+	r.until("the reply", func() bool { return len(replied) > 0 })
+	if got := <-replied + r.submit(r.call([]string{"MGET", r.nameAt(here)})); got != "-"+string(saga.ErrDown)+"*1 $-1" {
+		t.Error(got)
+	}
+}
+
+// A key that was offered to a client of a node that is cut off is free for others, and the client still hears of it.
+func TestOfferOutlastsACut(t *testing.T) {
+	r, p := newPeerRig(t)
+	name := r.nameAt(here)
+	r.on(here, func(e *engine.Engine) {
+		var k keyspace.Key
+		e.KS.Key(&k, 0, []byte(name))
+		e.Wait(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
+	})
+	p.cutFor(reachPatience)
+	r.single("RPUSH", name, "x")
+	r.ticking()
+	if got := r.submit(r.call([]string{"LMPOP", "1", name, "LEFT"})); !strings.HasSuffix(got, "$1 x") {
+		t.Errorf("LMPOP: %s", got)
+	}
+	p.cutFor(0)
+	r.until("the offer", func() bool { return len(p.take()) > 0 })
+}
