@@ -189,8 +189,10 @@ func (f *follower) tell(d *directory.Directory) {
 			}
 		}
 		switch down := m.State == directory.Down; {
+		case down && was != directory.Down && owned(d, m.Number) == 0 && f.last != nil && owned(f.last, m.Number) > 0:
+			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", owned(f.last, m.Number))
 		case down && was != directory.Down && owned(d, m.Number) == 0:
-			log.Warn("a node is down: it had no shards", "node", m.Name)
+			log.Warn("a node is down: it has no shards", "node", m.Name)
 		case down && was != directory.Down && d.Survives(m.Number):
 			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", owned(d, m.Number))
 		case down && was != directory.Down && m.Disk != 0:

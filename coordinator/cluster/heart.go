@@ -198,7 +198,10 @@ func (c *Cluster) joinAgain() {
 			c.o.Logger.Error(errGivenUp.Error())
 		}
 	case errors.Is(err, catalog.StaleIncarnation) && deposedSoon(c): // its follower says so
-	case errors.Is(err, catalog.StaleIncarnation), errors.Is(err, catalog.NameTaken):
+	case errors.Is(err, catalog.StaleIncarnation):
+		c.o.Logger.Error("the cluster has gone on without this process: it was out of the leader's reach and was taken over, "+
+			"or another process has its place, as no two nodes may have one --name or one --dir", "node", c.o.Name)
+	case errors.Is(err, catalog.NameTaken):
 		c.o.Logger.Error("another process has taken this node's place: no two nodes may have one --name or one --dir", "node", c.o.Name)
 	default:
 		c.o.Logger.Warn("cannot join the cluster again", "why", words(err))
