@@ -50,6 +50,7 @@ type proxy struct {
 	passed  map[flow]int // bytes
 	pids    map[*node]int
 	open    map[io.Closer]bool
+	calls   map[*net.TCPConn]link // connections that were carried, by their callers' ends
 }
 
 // behindProxy puts the nodes of a cluster, which have not been started yet, behind a
@@ -58,7 +59,7 @@ func behindProxy(t *testing.T, c *cluster) network {
 	t.Helper()
 	p := &proxy{
 		t: t, sockets: map[*node]*net.UDPConn{}, senders: map[netip.AddrPort]*node{},
-		cuts: map[link]bool{}, passed: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{},
+		cuts: map[link]bool{}, passed: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{}, calls: map[*net.TCPConn]link{},
 	}
 	p.changed.L = &p.mu
 	t.Cleanup(p.end)
@@ -145,6 +146,17 @@ func (p *proxy) set(cut bool, from *node, to []*node) {
 	p.changed.Broadcast()
 }
 
+// giveUp ends the connections that are cut for their callers, as these do by themselves where no proxy acknowledges their packets.
+func (p *proxy) giveUp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c, l := range p.calls {
+		if p.cuts[l] {
+			reset(c)
+		}
+	}
+}
+
 // carryPackets takes the packets for a node. Each comes from its sender's gossip port,
 // and reaches the node from where that is reached.
 func (p *proxy) carryPackets(to *node) {
@@ -203,6 +215,9 @@ func (p *proxy) connect(in *net.TCPConn, to *node, port string, number int) {
 	}
 	p.keep(c)
 	defer p.drop(c)
+	p.mu.Lock()
+	p.calls[in] = there.link
+	p.mu.Unlock()
 	out := c.(*net.TCPConn)
 	var both sync.WaitGroup
 	both.Go(func() { p.pump(out, in, there, back) })

@@ -150,8 +150,22 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
-		CertEnds: s.CertEnds.Load(), Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
+		Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
+		Ways: figures.Ways{CertEnds: s.CertEnds.Load(), Unreached: unreached(srv)},
 	}
+}
+
+// unreached returns figures.Ways.Unreached.
+func unreached(srv *session.Server) map[int]int64 {
+	d, all := srv.Env.Where.Load(), map[int]int64{}
+	for i := range d.Members {
+		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.Streams != nil {
+			if ms := srv.Streams.Unreached(m.Number); ms > 0 {
+				all[int(m.Number)] = ms
+			}
+		}
+	}
+	return all
 }
 
 // jobs returns what the node is doing that takes long, except moves: the catalog knows of those.

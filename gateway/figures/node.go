@@ -22,6 +22,7 @@ type Node struct {
 // Vitals are what a node's health is judged by, beside its load.
 type Vitals struct {
 	Trend
+	Ways
 	Import     *Import `json:"import,omitempty"` // nil: the cluster follows no master
 	MaxClients int     `json:"max_clients"`
 	Unsent     int64   `json:"unsent"`     // the most bytes that a client has not read
@@ -31,11 +32,17 @@ type Vitals struct {
 	FewCopies  bool    `json:"few_copies"` // writes are refused for min-replicas-to-write
 	Sync       int64   `json:"sync"`       // milliseconds that the last sync of its log took
 	SaveFailed bool    `json:"save_failed"`
-	CertEnds   int64   `json:"cert_ends"` // Unix milliseconds, 0: it has no certificate for other nodes
-	Panics     uint64  `json:"panics"`    // defects that it has survived
-	Largest    Big     `json:"largest"`   // key, as of a survey in the last minutes
-	Silence    string  `json:"silence"`   // the setting alert-silence
-	Hot        float64 `json:"hot"`       // seconds a second that commands on keys took, of which Node.Hot has parts
+	Panics     uint64  `json:"panics"`  // defects that it has survived
+	Largest    Big     `json:"largest"` // key, as of a survey in the last minutes
+	Silence    string  `json:"silence"` // the setting alert-silence
+	Hot        float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
+}
+
+// Ways are how a node gets to the others.
+type Ways struct {
+	CertEnds int64 `json:"cert_ends"` // Unix milliseconds, 0: it has no certificate for other nodes
+	// Unreached are the nodes that are not down and to which it has no way, by their numbers, each with for how many milliseconds.
+	Unreached map[int]int64 `json:"unreached,omitempty"`
 }
 
 // Job is something long that a node is doing.

@@ -69,7 +69,7 @@ func Judge(c *Cluster) []Finding {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, ofNodes(diskFull), ofNodes(fewCopies), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, unserved, wayCut, ofNodes(diskFull), ofNodes(fewCopies), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -109,7 +109,7 @@ func noQuorum(c *Cluster) *Finding {
 func unserved(c *Cluster) *Finding {
 	st, down := c.Status, 0
 	for i := range st.Shards {
-		if !st.Shards[i].Up {
+		if !st.Shards[i].Up && !c.cutOff(st.Shards[i].Owner) {
 			down++
 		}
 	}
@@ -119,7 +119,7 @@ func unserved(c *Cluster) *Finding {
 	f := &Finding{Name: "shards_unserved", Level: Bad, Say: fmt.Sprintf("%d of %d shards do not answer.", down, len(st.Shards))}
 	var why []string
 	for _, n := range silent(st) {
-		if n.Shards == 0 {
+		if n.Shards == 0 || c.cutOff(n.Number) {
 			continue
 		}
 		since := Called(n) + " stopped answering" + ago(c, n) + "."
@@ -147,7 +147,7 @@ func unserved(c *Cluster) *Finding {
 // gone is a node that does not answer, and has no shards any more.
 func gone(c *Cluster) *Finding {
 	for _, n := range silent(c.Status) {
-		if n.Shards == 0 && !n.Rests && c.Status.Quorum {
+		if n.Shards == 0 && !n.Rests && c.Status.Quorum && !c.cutOff(n.Number) {
 			f := &Finding{
 				Name: "node_gone", Level: Warn, Say: Called(n) + " is gone.",
 				Why:  "It has not answered" + since(c, n) + ". Start it again when you can, or let the others forget it.",
@@ -212,11 +212,15 @@ func heldOnce(c *Cluster) *Finding {
 	if short == 0 {
 		return nil
 	}
-	return &Finding{
+	f := &Finding{
 		Name: "held_once", Level: Warn, Say: fmt.Sprintf("%s held only once.", are(short, "shard")),
 		Why: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done. " +
 			"A copy is made only where it fits into maxmemory: if this lasts, raise that, or add a node.",
 	}
+	if len(c.cuts()) > 0 {
+		f.Why = "If their node failed now, its latest changes would be lost. A node that does not reach its partner cannot copy them: stop no node before the way is back."
+	}
+	return f
 }
 
 // fewShards are nodes that can get no shard.
@@ -247,6 +251,12 @@ func well(c *Cluster) Finding {
 	case st.Copies < 2:
 		f.Why = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
 		f.Cure, f.Does = "CONFIG SET copies 2", "Keep copies"
+	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.FilledAt) > 0 }):
+		f.Say = "All data is served. Nothing needs you."
+		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)
+	case needed(st) != nil && len(st.Nodes) > 2:
+		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it, until more nodes have a vote: they get it by themselves.",
+			shards, nodes, nodes, Called(needed(st)))
 	case needed(st) != nil:
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or `troupe --witness` on any third machine, and any may stop.",
 			shards, nodes, nodes, Called(needed(st)))
@@ -303,6 +313,8 @@ func MayStop(c *Cluster) (say, why string) {
 		return emptied(st), "The others serve all keys"
 	case keepers(st) < 2:
 		return "One node: nothing is copied.", "Start a second one"
+	case len(c.cuts()) > 0:
+		return "Stop no node now.", "Some do not reach each other"
 	case len(alive) < keepers(st) || len(silent(st)) > 0:
 		return "Stop no other node now.", "One is missing, or leaves"
 	case st.Copies < 2:

@@ -42,8 +42,10 @@ func TestJudge(t *testing.T) {
 		says   []string // in what the first finding says, and why
 		cure   string
 	}{
-		"well":      {2, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
-		"one voter": {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{2} }, Well, []string{"If b stops, the rest waits"}, ""},
+		"well":         {2, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
+		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{2} }, Well, []string{"If b stops, the rest waits"}, ""},
+		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{1, 2} }, Well, []string{"until more nodes have a vote"}, ""},
+		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].FilledAt = []directory.Number{3} }, Well, []string{"still being filled"}, ""},
 		"two and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", Holding: session.Holding{Witness: true}}
 			for i := range st.Shards {
