@@ -19,7 +19,11 @@ var memberKinds = []worldKind{
 			f = anything
 		}
 		f.Rest = 0.3
-		return whole(f)(seed)
+		o := whole(f)(seed)
+		if seed%12 == 0 { // calls that overlap, of which groups are made
+			o.Think, o.Calls = 20, 100
+		}
+		return o
 	}},
 	{"jumps", 6, "Jumps Takeovers Revived Moved Expired Asks", func(seed uint64) Options {
 		f := anything
