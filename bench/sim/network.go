@@ -26,7 +26,7 @@ func (n *network) send(from, to directory.Number, deliver func()) {
 	if from != 0 && to != 0 && from != to {
 		if w.crossed++; w.crossed == w.o.CutAt {
 			w.Stats.Cuts++
-			n.sever([][2]directory.Number{{from, to}, {to, from}}, w.o.cutFor())
+			n.sever([][2]directory.Number{{from, to}, {to, from}}, cutFor(w))
 		}
 	}
 	copies := 1

@@ -16,9 +16,9 @@ func (l links) Unreached(to directory.Number) int64 {
 	return l.p.w.now - l.p.lost[to]
 }
 
-// cutFor returns for how long the link is cut that CutAt names.
-func (a *Arrow) cutFor() int64 {
-	if a.Lasting {
+// cutFor returns for how long the link is cut that CutAt names. Once all is calm nothing would end one that lasts.
+func cutFor(w *World) int64 {
+	if w.o.Lasting && !w.calm {
 		return lastingTime
 	}
 	return linkTime
