@@ -19,7 +19,7 @@ var errRests = errors.New("the node rests")
 const (
 	// restPatience is how long a node that is to rest waits for a partner that has copies of all of its shards.
 	restPatience = 10 * time.Second
-	// heirPatience is how much of that it waits to take over from a node that has failed, whose keys would else wait for one of the two.
+	// heirPatience is how long it waits before that to take over from a node that has failed, whose keys would else wait for one of the two.
 	heirPatience = 5 * time.Second
 	// lendAgain is after what time shards are offered again that a saga has held.
 	lendAgain = 20 * time.Millisecond
@@ -35,8 +35,10 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Resting {
 		return errors.New("the node was drained, so it leaves for good")
 	}
-	ctx, cancel := context.WithTimeout(ctx, restPatience)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	patience := time.AfterFunc(restPatience, func() { cancel(context.DeadlineExceeded) })
+	defer patience.Stop()
 	if err := cluster.Rest(ctx, m.Cluster); errors.Is(err, cluster.ErrNobodyStays) {
 		return errors.Join(cluster.ErrKept, cluster.Depart(m.Cluster))
 	} else if err != nil {
@@ -52,6 +54,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		}
 		err := errors.New("other nodes are to have shards back first")
 		if partner.Inherits(p) && time.Since(began) < heirPatience {
+			patience.Reset(restPatience)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {
 			if err = p.Give(ctx, 0, own, true); err == nil {

@@ -63,6 +63,6 @@ func wayCut(c *Cluster) *Finding {
 	return &Finding{
 		Name: "way_cut", Level: Bad, Say: say,
 		Why: "Clients of the one get CLUSTERDOWN for keys of the other, and all clients for keys of a transaction that was under way between them. " +
-			"No copies are made from one to the other, and nobody takes over. Mend the network between them: look at routes and firewalls. Then all goes on by itself.",
+			"Other nodes get the copies that one had of the other, and nobody takes over. Mend the network between them: look at routes and firewalls. Then all goes on by itself.",
 	}
 }

@@ -175,6 +175,11 @@ func saved(ctx context.Context, o *partner, l *link, wanted func() bool) error {
 		if cancel(); err != nil || left == 0 {
 			return err
 		}
+		if !o.guest { // it saves nothing before the catalog knows that it has all
+			if err := o.cover(ctx, l); err != nil {
+				return err
+			}
+		}
 		sleep(ctx, lookAgain)
 	}
 	return nil

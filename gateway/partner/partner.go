@@ -37,10 +37,10 @@ type partner struct {
 
 // States of a partner.
 const (
-	dialling int32 = iota
-	reached        // it has taken the last call, and gets nothing just now
-	filling        // it gets copies of the shards
-	inSync         // it has everything, and the catalog knows
+	idle     int32 = iota // it gets nothing just now
+	dialling              // it is called, or has not taken the last call
+	filling               // it gets copies of the shards
+	inSync                // it has everything, and the catalog knows
 )
 
 const (
@@ -125,8 +125,8 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	o.state.Store(reached)
-	defer o.state.Store(reached)
+	o.state.Store(idle)
+	defer o.state.Store(idle)
 	l := newLink(sock)
 	o.p.done.Go(l.writer)
 	if err := read(o.p.links(), sock, l); err != nil {
