@@ -28,7 +28,8 @@ func TestSilentMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer theirs.Close()
-	l, o := newLink(ours), &partner{p: &Partners{o: p.owner.o}}
+	l, o := newLink(ours), &partner{p: New(p.owner.o)}
+	defer o.p.Stop()
 	defer l.fail(errClosed)
 	o.p.o.Suspected, l.gates = nobody, true
 	o.link.Store(l)
