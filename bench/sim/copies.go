@@ -25,9 +25,16 @@ type copied struct {
 	partners []*partner            // in a whole world, as are these:
 	replicas map[*process]*replica // of the logs of others
 	cut      *uint64               // where its log ends for good, nil: nobody has taken that over
+	late     []lateCommit
 	heir     heir
 	lending
 	handed map[int]*disk.Memory // by shard: the log of who has handed it over
+}
+
+// lateCommit is one of a process that was taken over already. A holder's copy may still get it.
+type lateCommit struct {
+	saga              engine.SagaID
+	attempt, position uint64
 }
 
 // seal ends the writing of a process's log.

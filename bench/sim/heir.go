@@ -127,6 +127,11 @@ func (r *replica) cut() {
 	}
 	was.cut = new(r.position)
 	was.forget(r.position)
+	for _, c := range was.late {
+		if c.position <= r.position {
+			w.committed(c.saga, c.attempt)
+		}
+	}
 	for _, part := range r.parts {
 		part.cut()
 	}

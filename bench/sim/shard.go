@@ -173,9 +173,16 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	if t.Kind != engine.TaskRun {
 		w.trace("node %d, shard %d: saga %d ends, %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
-	if o := w.calls[t.Saga]; t.Kind == engine.TaskCommit && (!s.p.deposed || o == nil || o.at == s.p) { // else its heir's word counts
+	switch o := w.calls[t.Saga]; {
+	case t.Kind != engine.TaskCommit:
+	case !s.p.deposed || o == nil || o.at == s.p:
 		w.committed(t.Saga, t.Attempt)
 		s.p.commits(t)
+	default: // its heir's word counts, unless that gets this record
+		defer func(c lateCommit) {
+			c.position = s.p.last()
+			s.p.late = append(s.p.late, c)
+		}(lateCommit{saga: t.Saga, attempt: t.Attempt})
 	}
 	if done := t.Done; done != nil {
 		t.Done = func(t *engine.Task) {
