@@ -22,7 +22,8 @@
 //     cluster's password (password), has a name of its own (name), and founds a cluster
 //     anew when nobody remembers the old one (refound).
 //   - With copies (copies_*_test.go) nothing is lost when a node is killed, and its heir too (kill), when one stands still (pause),
-//     when all lose their power and one its disk (power), or when they are restarted or upgraded in turn (restart, upgrade).
+//     when all lose their power and one its disk (power), when they are restarted or upgraded in turn (restart, upgrade)
+//     or end in any order (ends), or when one does not reach its partner (detour).
 //
 // A plain `go test` runs some seconds of it. Every random test prints its seed
 // and takes it back; a long search is
@@ -31,6 +32,7 @@
 //	go test ./bench/robustness -run 'WatchAcrossShards|BlockingLikeRedis' -scripts 5000 -seed 1 -timeout 1h
 //	go test ./bench/robustness -run Cluster -churn 1m -crashes 50 -count 10 -timeout 2h
 //	go test ./bench/robustness -run 'OutliveKills|HeirDies|PowerLoss' -kills 200 -doubles 20 -blackouts 20 -timeout 2h -v
+//	go test ./bench/robustness -run EndsInAnyOrder -ends 10 -count 10 -timeout 1h
 //	go test ./bench/robustness -run PausesAroundTheLease -pauses 100 -timeout 1h
 //	go test ./bench/robustness -run RollingUpgrade -upgrade-from COMMIT
 //
