@@ -144,6 +144,17 @@ func decline(n *Coordinators, offers []*engine.Answer) {
 	}
 }
 
+// declineEarly is decline for a saga that has its reply and has not ended. It may wait for a node that is away, and the keys must not.
+func declineEarly(c *instance) {
+	c.n.mu.Lock()
+	offers := c.offers
+	c.offers = nil
+	c.n.mu.Unlock()
+	for _, a := range offers {
+		sendAway(c.n, a)
+	}
+}
+
 // drop makes the node forget the saga, and returns what is to be declined. With failed its participants are told to
 // decide. The caller holds n.mu.
 func (c *instance) drop(failed bool) (offers []*engine.Answer) {

@@ -88,7 +88,9 @@ func (c *instance) Turn(message any) {
 	case posted:
 		m.Posted()
 	case tick:
-		m.Tick()
+		if m.Tick(); m.Answered() && !m.Ended() {
+			declineEarly(c)
+		}
 	case fenced:
 		c.fenced = true
 		m.Fence()

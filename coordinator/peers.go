@@ -143,10 +143,13 @@ func (n *Coordinators) Take(a *engine.Answer) {
 	if n.send(a.Saga, a) || a.Kind == engine.AnswerHanded && n.wake(a) {
 		return
 	}
+	sendAway(n, a)
+}
+
+// sendAway ends the participant, or the offer, of a saga that has no use for it.
+func sendAway(n *Coordinators, a *engine.Answer) {
 	if m, _ := n.env.Where.Load().Heir(a.From); m != nil {
-		if o := n.orphan(a); o != nil {
-			n.order(nil, m.Number, a.From, o)
-		}
+		n.order(nil, m.Number, a.From, n.orphan(a))
 	}
 }
 
