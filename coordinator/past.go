@@ -157,10 +157,17 @@ func (p *Past) Revive(n *Coordinators) {
 		for _, of := range slices.Sorted(maps.Keys(all)) {
 			all[of].Wake()
 		}
-		for _, f := range n.env.Where.Load().Former { // others have promised nothing that is still open
-			if f.As != 0 && f.Member == n.env.Where.Load().Self && n.participants.of(f.As) == nil {
-				n.participants.takeOver(f.As, n).Wake()
-			}
-		}
+		Unpromised(n, p.of)
 	})
+}
+
+// Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
+// only once that log was read, by this process or an earlier one: until then a no could be against a promise.
+func Unpromised(n *Coordinators, log directory.Process) {
+	d := n.env.Where.Load()
+	for _, f := range d.Former {
+		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {
+			n.participants.takeOver(f.As, n).Wake()
+		}
+	}
 }

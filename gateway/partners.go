@@ -26,6 +26,9 @@ func takeOver(g *Gateway, of directory.Process) *coordinator.Remains {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
 	}
 	if found == nil {
+		if err == nil { // an earlier process of this node has taken it over, and its own log has the promises
+			coordinator.Unpromised(g.sagas, of)
+		}
 		return nil
 	}
 	all, err := coordinator.NewRemains(of, found)

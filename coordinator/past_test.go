@@ -1,0 +1,33 @@
+package coordinator
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+// A node that takes over from two processes at once answers for each only when it has read that one's log: it may have promised something.
+func TestTwoTakeovers(t *testing.T) {
+	r, _ := newPeerRig(t)
+	d := *r.node.Env.Where.Load()
+	d.Epoch++
+	d.Former = []directory.Former{{Process: 7, Member: 1, As: 7, Log: 7}, {Process: 8, Member: 1, As: 8, Log: 8}}
+	r.node.Follow(&d)
+	answers := func(p directory.Process) bool {
+		return r.sagas.Order(&engine.Order{Kind: engine.OrderAbort, Saga: 2, Attempt: 1, To: p}) != nil
+	}
+	for _, of := range []directory.Process{0, 7} {
+		past, err := NewPast(of, &replay.State{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if past.Revive(r.sagas); answers(7) != (of == 7) || answers(8) {
+			t.Errorf("after the log of %d it answers for 7: %v, for 8: %v", of, answers(7), answers(8))
+		}
+	}
+	if Unpromised(r.sagas, 8); !answers(8) {
+		t.Error("nobody answers for a process that an earlier one has taken over")
+	}
+}
