@@ -93,6 +93,9 @@ func newReference(w *World) (*reference, func()) {
 // has forgotten watches EXEC may fail, and nothing else: those who began to watch
 // before and those who began after that are not told apart.
 func (r *reference) compare(o *op) {
+	if o.unsure && o.replied && !saysUnknown(o.text) && !saysNothingDone(o.text) { // it was stale, and has changed nothing
+		return
+	}
 	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.words[1:], r.forgetful) {
 		if o.replied || !o.moment.wrote {
 			return
