@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"syscall"
@@ -156,8 +157,7 @@ func TestClusterForgets(t *testing.T) {
 	}
 	killed := time.Now()
 	victim.kill()
-	c.awaitState(a, victim, "down")
-	a.order("TROUPE", "FORGET", victim.name, "YES")
+	c.forget(a, victim)
 	c.awaitServed(b, q.keys[0])
 	c.awaitServed(b, q.keys[2])
 	q.lose(killed, victimKeys...)
@@ -168,6 +168,21 @@ func TestClusterForgets(t *testing.T) {
 	victim.start() // it is a new node
 	victim.awaitStart()
 	c.settle(c.nodes...)
+}
+
+// forget gives a node up that was killed. Status may say a moment sooner than commands that it is down.
+func (c *cluster) forget(by, victim *node) {
+	c.t.Helper()
+	c.awaitState(by, victim, "down")
+	c.await("FORGET", func() string {
+		v, err := by.ask("TROUPE", "FORGET", victim.name, "YES")
+		if bytes.Contains(v.Text, []byte("only when it is down")) {
+			return v.Format()
+		} else if err != nil || v.Kind == wire.Error {
+			c.t.Fatalf("FORGET: %s %v", v.Format(), err)
+		}
+		return ""
+	})
 }
 
 const pauseFor = 10 * time.Second
@@ -236,8 +251,7 @@ func TestClusterFences(t *testing.T) {
 	}
 	victim.signal(syscall.SIGSTOP)
 	defer victim.signal(syscall.SIGCONT)
-	c.awaitState(a, victim, "down")
-	a.order("TROUPE", "FORGET", victim.name, "YES")
+	c.forget(a, victim)
 	for _, k := range keys {
 		c.awaitServed(a, k)
 		a.order("SET", k, "new")

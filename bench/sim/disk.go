@@ -218,6 +218,7 @@ func (s *shardNode) restore(past *coordinator.Past) {
 	}
 	if !s.p.deposed { // what those have set or deleted ends with them
 		s.lingering = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
+		s.doomed = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.lingering, key) })
 	}
 }
 

@@ -112,3 +112,15 @@ func (r *reference) expire(m *moment) {
 	}
 	ks.Remove(&k, at)
 }
+
+// spared notes the keys that linger after all, as the prepared saga that had removed them is aborted.
+func spared(s *shardNode) {
+	if len(s.doomed) == 0 {
+		return
+	}
+	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.doomed, key) })
+	if len(back) > 0 {
+		s.p.w.history = append(s.p.w.history, &moment{shard: s.index, sure: true, overdue: back})
+	}
+	s.doomed = slices.DeleteFunc(s.doomed, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
+}

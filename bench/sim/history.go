@@ -25,6 +25,7 @@ type moment struct {
 	wrote bool // a task of its saga has changed something
 	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
 	own   halves
+	ran   []int // the shards at which its saga has
 	// Without op: the epoch under which the shard opens, and when.
 	epoch   uint64
 	opened  int64

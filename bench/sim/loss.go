@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
+	"slices"
 )
 
 // Without copies and disks a coordinator's node may be lost with its own half of a saga, which was prepared. Another participant may
@@ -65,4 +66,20 @@ func (r *reference) exchange(index int, keys []stored) (had []stored) {
 		ks.PutImage(&k, shard.Makers(), s.image, s.expiry)
 	}
 	return had
+}
+
+// postpone is for a saga that commits as a participant was lost which never got its order, and counts as a yes. The others have kept their locks
+// until then, so its moment is just before that loss.
+func postpone(w *World, o *op) {
+	if !o.unsure || w.o.Disks || w.o.Copies {
+		return
+	}
+	was := slices.Index(w.history, o.moment)
+	at := was + 1
+	for at < len(w.history) && !w.history[at].emptied {
+		at++
+	}
+	if was >= 0 && (at == len(w.history) && w.net.losing() || at < len(w.history) && !slices.Contains(o.moment.ran, w.history[at].shard)) {
+		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at-1, o.moment)
+	}
 }

@@ -13,6 +13,7 @@ type shardNode struct {
 	brought      uint64   // the move that has brought its data, 0: none
 	revived      []string // keys that had ended, and whose end is undone just now
 	lingering    []string // keys whose time had come in the data that it opens with
+	doomed       []string // as lingering, but a prepared saga has removed them
 	stalledUntil int64
 	backlog      []func() // what has come meanwhile
 }
@@ -192,8 +193,9 @@ func (s *shardNode) carryOut(t *engine.Task) {
 			done(t)
 		}
 	}
-	e.Do(t)
-	if t.Kind == engine.TaskRun && t.Result == engine.Ran {
+	if e.Do(t); t.Kind != engine.TaskRun {
+		spared(s)
+	} else if t.Result == engine.Ran {
 		s.ran(t)
 	}
 	s.settle()

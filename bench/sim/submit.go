@@ -75,10 +75,11 @@ func (w *World) ran(p *process, t *engine.Task) {
 	if o == nil || attempt < o.attempt || o.moment != nil && o.moment.sure {
 		return
 	}
-	wrote, own := t.Wrote, halves{}
+	wrote, own, ran := t.Wrote, halves{}, []int{t.Shard}
 	if attempt == o.attempt && o.moment != nil {
 		wrote = wrote || o.moment.wrote
 		maps.Copy(own, o.moment.own)
+		ran = append(ran, o.moment.ran...)
 	}
 	if p == o.at {
 		own[t.Shard] = nil
@@ -87,7 +88,7 @@ func (w *World) ran(p *process, t *engine.Task) {
 		w.unhappened(o)
 	}
 	m := w.happened(o)
-	m.wrote, m.own = wrote, own
+	m.wrote, m.own, m.ran = wrote, own, ran
 }
 
 // committed notes that a saga commits at a shard.
@@ -95,6 +96,7 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 	if o := w.calls[id]; o != nil && o.attempt == attempt && o.moment != nil && !o.moment.sure {
 		o.moment.sure = true
 		w.Stats.Commits++
+		postpone(w, o)
 	}
 }
 
