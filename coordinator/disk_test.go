@@ -60,7 +60,7 @@ func TestKept(t *testing.T) {
 // A shard that goes on with data which is not on the disk after all stays closed.
 func TestKeptIsMissing(t *testing.T) {
 	r := newFollowing(t, theirs)
-	r.node.o.Kept = func(int) Kept { return Kept{} }
+	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
 	r.to(directory.Assignment{Owner: 1, Epoch: 7, Since: 6})
 	r.is(false, 0, 0)
 }

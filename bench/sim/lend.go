@@ -286,11 +286,11 @@ func (l *lending) free() {
 	}
 }
 
-// awaits tells whether a process has been handed shards by another one, and does not know that yet.
+// awaits tells whether a process has been handed shards by another one, and has not followed that yet.
 func awaits(p, from *process) bool {
 	known := p.env.Where.Load().Assignments
 	for i, a := range p.w.arbiter.d.Assignments {
-		if a.HandedOver() && a.Owner == p.number && p.w.arbiter.run[a.Taken] == from && known[i].Epoch < a.Epoch {
+		if a.HandedOver() && a.Owner == p.number && p.w.arbiter.run[a.Taken] == from && (known[i].Epoch < a.Epoch || p.heir.resume != nil) {
 			return true
 		}
 	}
