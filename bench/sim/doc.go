@@ -52,6 +52,8 @@
 //   - Tight limits of held output, and clients that share connections (outlet.go). The queues and the rule that stops reading are the product's, the
 //     connections and streams are imitations.
 //
+// In the worlds of pair_test.go the way between two nodes only is cut, for longer than a client may wait.
+//
 // # What is checked
 //
 // Clients run random commands, transactions with and without WATCH, scripts that
@@ -93,7 +95,7 @@
 //
 // # Running it
 //
-// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints or in members_test.go. For more:
+// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints or in members_test.go and pair_test.go. For more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000

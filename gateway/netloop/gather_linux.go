@@ -6,7 +6,7 @@ import "github.com/troupedb/troupe/shard/changelog"
 const maxGathered = 12
 
 // gather is called when a turn has handled its events. If the turn is about to send to other nodes, clients get their replies first,
-// and what has come by then is a part of the same turn: a message between nodes costs ten times as much as a look. It returns how many events it has found.
+// and what has come by then is a part of the same turn: fewer messages go between nodes. It returns how many events it has found.
 func gather(l *loop, handled int) int {
 	worker, ok := l.worker.(Gatherer)
 	if !ok || handled >= maxGathered || len(l.again.conns) > 0 || l.stopping {
