@@ -112,6 +112,7 @@ func (n *node) start() {
 				s.tick()
 			}
 		}
+		p.settle() // also a node without shards has records: of the promises that it has taken over
 	})
 	p.every(moveTick, p.tickMoves)
 	if w.o.Whole && w.o.Copies {
