@@ -3,79 +3,18 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
-
-// memory is a Disk that knows the epochs of shards, and outlives nodes.
-type memory struct {
-	mu    sync.Mutex
-	id    uint64
-	kept  map[int]directory.Kept
-	aside int // how often it was set aside
-	// stored are the processes whose copies it has, with all shards.
-	stored []directory.Process
-}
-
-func newMemory() *memory { return &memory{id: newRaftID(), kept: map[int]directory.Kept{}} }
-
-func (m *memory) ID() uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.id
-}
-
-func (m *memory) Kept() []directory.Kept {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.kept))
-}
-
-func (m *memory) SetAside() (string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.aside++
-	m.id, m.kept = newRaftID(), map[int]directory.Kept{}
-	return fmt.Sprint("aside-", m.aside), nil
-}
-
-func (m *memory) Restart() catalog.Restart { return catalog.Restart{Stored: m.stored} }
-
-func (m *memory) Handed(by directory.Process, epochs map[int]uint64) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for n, epoch := range epochs {
-		if slices.Contains(m.stored, by) {
-			m.kept[n] = directory.Kept{Shard: n, Epoch: epoch}
-		}
-	}
-	return nil
-}
-
-func (m *memory) Rewind(uint64) error { return errors.ErrUnsupported }
-
-// follow notes which shards the node has, as their engines do.
-func (m *memory) follow(d *directory.Directory) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if d.Self == 0 {
-		return
-	}
-	clear(m.kept)
-	for i, p := range d.Assignments {
-		if p.Owner == d.Self {
-			m.kept[i] = directory.Kept{Shard: i, Epoch: p.Epoch}
-		}
-	}
-}
 
 // durable returns the options of a node with a directory and a disk.
 func (g *group) durable(o Options) Options {
@@ -103,11 +42,11 @@ func (g *group) spread() {
 	g.t.Helper()
 	g.wait("shards on all nodes", func() bool {
 		n := g.up()[0]
-		moving := false
-		for i, p := range n.Directory().Assignments {
+		d, moving := n.Directory(), false
+		for i, p := range d.Assignments {
 			if p.To != 0 { // nobody here has data to move
 				moving = true
-				_ = n.EndMove(within(g.t), i, p.MoveID, true)
+				commitMove(within(g.t), n, d, i, g.up())
 			}
 		}
 		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.Owned() < 12/len(g.up()) })
@@ -282,6 +221,7 @@ func TestStoppedAtOnce(t *testing.T) {
 	var wait sync.WaitGroup
 	for _, n := range old {
 		wait.Go(func() {
+			time.Sleep(rand.N(300 * time.Millisecond)) // so that moves have begun when the last one ends
 			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, ErrKept) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
@@ -290,6 +230,10 @@ func TestStoppedAtOnce(t *testing.T) {
 	}
 	wait.Wait()
 	g.nodes = nil
+	var had []string
+	for _, n := range old {
+		had = append(had, fmt.Sprintf("%s had %v", n.o.Name, n.o.Disk.Kept()))
+	}
 	var all []Options
 	for _, n := range old {
 		all = append(all, n.o)
@@ -297,7 +241,7 @@ func TestStoppedAtOnce(t *testing.T) {
 	g.together(all...)
 	g.oneCluster(3)
 	if gone := lostShards(g.nodes[0].Directory()); len(gone) > 0 {
-		t.Errorf("shards %v were lost", gone)
+		t.Errorf("shards %v were lost, the first is %+v; %q", gone, g.nodes[0].Directory().Assignments[gone[0]], had)
 	}
 }
 

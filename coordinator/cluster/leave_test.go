@@ -18,13 +18,14 @@ func (g *group) carry() {
 	var wait sync.WaitGroup
 	g.t.Cleanup(wait.Wait)
 	g.t.Cleanup(func() { close(done) })
-	for _, n := range g.nodes {
+	nodes := slices.Clone(g.nodes)
+	for _, n := range nodes {
 		wait.Go(func() {
 			for {
 				d := n.Directory()
 				for i, p := range d.Assignments {
 					if p.To != 0 && p.Owner == d.Self {
-						_ = n.EndMove(within(g.t), i, p.MoveID, true) // it is tried again
+						commitMove(within(g.t), n, d, i, nodes)
 					}
 				}
 				select {

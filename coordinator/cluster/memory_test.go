@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// memory is a Disk that knows the epochs of shards, and outlives nodes.
+type memory struct {
+	mu   sync.Mutex
+	id   uint64
+	kept map[int]directory.Kept
+	// arrived are the moves whose data it has, though its node has not heard that they were committed.
+	arrived map[int]directory.Assignment
+	aside   int // how often it was set aside
+	// stored are the processes whose copies it has, with all shards.
+	stored []directory.Process
+}
+
+func newMemory() *memory {
+	return &memory{id: newRaftID(), kept: map[int]directory.Kept{}, arrived: map[int]directory.Assignment{}}
+}
+
+func (m *memory) ID() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.id
+}
+
+func (m *memory) Kept() []directory.Kept {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := maps.Clone(m.kept)
+	for i, begun := range m.arrived {
+		all[i] = directory.Kept{Shard: i, Move: begun.MoveID}
+	}
+	return slices.Collect(maps.Values(all))
+}
+
+func (m *memory) SetAside() (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.aside++
+	m.id, m.kept = newRaftID(), map[int]directory.Kept{}
+	clear(m.arrived)
+	return fmt.Sprint("aside-", m.aside), nil
+}
+
+func (m *memory) Restart() catalog.Restart { return catalog.Restart{Stored: m.stored} }
+
+func (m *memory) Handed(by directory.Process, epochs map[int]uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for n, epoch := range epochs {
+		if slices.Contains(m.stored, by) {
+			m.kept[n] = directory.Kept{Shard: n, Epoch: epoch}
+		}
+	}
+	return nil
+}
+
+func (m *memory) Rewind(uint64) error { return errors.ErrUnsupported }
+
+// follow notes which shards the node has, as their engines do.
+func (m *memory) follow(d *directory.Directory) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if d.Self == 0 {
+		return
+	}
+	clear(m.kept)
+	for i, p := range d.Assignments {
+		if p.Owner == d.Self {
+			m.kept[i] = directory.Kept{Shard: i, Epoch: p.Epoch}
+		}
+		if begun, ok := m.arrived[i]; ok && p.Epoch > begun.Epoch {
+			delete(m.arrived, i)
+		}
+	}
+}
+
+// commitMove has the catalog commit the move of a shard that a node sees in d, once the disk of the target has the data, if that has a disk. The
+// target may end before it hears of the commit. An error is left to the next try.
+func commitMove(ctx context.Context, by *node, d *directory.Directory, shard int, nodes []*node) {
+	begun := d.Assignments[shard]
+	for _, n := range nodes {
+		if m, ok := n.o.Disk.(*memory); ok && n.o.Name == d.Member(begun.To).Name {
+			m.mu.Lock()
+			if m.kept[shard].Epoch <= begun.Epoch { // else d is old, and the shard is there
+				m.arrived[shard] = begun
+			}
+			m.mu.Unlock()
+		}
+	}
+	_ = by.EndMove(ctx, shard, begun.MoveID, true)
+}
