@@ -123,9 +123,7 @@ func (k keeper) check(c *copied, err error) {
 func (k keeper) run() {
 	for synced := time.Now(); sleep(k.ctx, keepEvery); {
 		d := k.o.Where.Load()
-		for _, c := range k.borrowers(d) {
-			k.save(c, d)
-		}
+		k.saveLent(d)
 		for _, c := range k.counted(d) {
 			c.mu.Lock()
 			due, was := k.due(c), c.disk
@@ -168,39 +166,49 @@ func (k keeper) counted(d *directory.Directory) (all []*copied) {
 	return all
 }
 
-// borrowers returns the copies of processes that are to give shards back to this node. They wait until these are in the files.
-func (k keeper) borrowers(d *directory.Directory) (all []*copied) {
+// saveLent saves the copies of processes that are to give shards back to this node. They wait until these are in the files.
+func (k keeper) saveLent(d *directory.Directory) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		lent := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Lender != 0 && a.Lender == d.Self }
 		if c := k.copyOf(m.Process); c != nil && slices.ContainsFunc(d.Assignments, lent) {
-			all = append(all, c)
+			c.with(func() {
+				if c.disk.files == nil && k.due(c) {
+					k.renew(c)
+				}
+			})
+			k.save(c, d)
 		}
 	}
-	return all
 }
 
-// unsaved returns how many shards of a copy its files lack, 0 if it has no files. If they lack none it makes them durable. The copy's goroutine calls it.
+// unsaved returns how many shards of a copy its files lack: 0 if the node has no disk, at least 1 while that has failed. If they lack none it
+// makes them durable. The copy's goroutine calls it.
 func (k keeper) unsaved(c *copied) (count uint64) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Where.Load().Layout()) { // else the older files have them
 		count = uint64(standby.Unsaved(c.standby))
 	}
-	c.mu.Unlock()
-	if count == 0 {
-		k.flush(c)
+	if f := c.disk.files; f != nil && count == 0 {
+		c.mu.Unlock()
+		err := k.flush(f)
+		if c.mu.Lock(); c.disk.files == f {
+			k.check(c, err)
+		}
+	}
+	if c.disk.files == nil && !c.disk.failed.IsZero() {
+		return 1
 	}
 	return count
 }
 
-// flush makes the files of a copy durable, unless nothing is to be.
-func (k keeper) flush(c *copied) {
-	c.mu.Lock()
-	f := c.disk.files
-	c.mu.Unlock()
-	if f != nil && k.o.Disk.Policy() != persist.Never {
-		_ = f.Sync() // the next write tells of an error
+// flush makes the files of a copy durable, unless it has none or nothing is to be.
+func (k keeper) flush(f *files) error {
+	if f == nil || k.o.Disk.Policy() == persist.Never {
+		return nil
 	}
+	return f.Sync()
 }
 
 // settled returns the epoch of the last directory that the node has followed. It is 0 while only the files of a copy may have shards that were handed

@@ -248,3 +248,42 @@ func TestNewestOrigin(t *testing.T) {
 		o.Close()
 	}
 }
+
+// TestFailedSyncStopsExchange: no shard is handed over to a partner whose files have not become durable, until it has new ones.
+func TestFailedSyncStopsExchange(t *testing.T) {
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
+	p.work(100)
+	p.owner.Follow(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.node.Conclude(true)
+	d := *p.where.Load()
+	d.Epoch, d.Level = d.Epoch+1, catalog.Level
+	p.where.Advance(&d)
+	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
+	c.with(func() {
+		_ = c.disk.files.Close()
+		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
+		c.standby.Unsave()
+	})
+	k.save(c, &d)
+	fs.SetFail(func(op, _ string) error {
+		if op == "sync" {
+			return errors.New("input/output error")
+		}
+		return nil
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*lookAgain)
+	defer cancel()
+	if err := p.owner.Give(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+		t.Fatal("though the sync has failed: ", err)
+	}
+	if k.unsaved(c) == 0 {
+		t.Fatal("a copy without files counts as saved")
+	}
+	c.with(func() { c.disk.failed = c.disk.failed.Add(-diskAgain) })
+	d.Self, d.Assignments = 2, []directory.Assignment{{Owner: 1, Lender: 2}}
+	d.Members = []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+	if k.saveLent(&d); k.unsaved(c) != 0 {
+		t.Error("a node whose disk works again does not get back what it has lent")
+	}
+}

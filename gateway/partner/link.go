@@ -40,7 +40,7 @@ const (
 	frameFollowed
 	// frameHanded is in the files of a copy only: this node has taken the shard whose number follows (4 bytes), as it is there.
 	frameHanded
-	// frameUnsaved asks how many shards of the copy are still to be written to the partner's disk: 8 bytes. With 0 the files were synced, unless that failed or appendfsync is no.
+	// frameUnsaved asks how many shards of the copy are still to be written to the partner's disk: 8 bytes. With 0 the files were synced, unless appendfsync is no.
 	frameUnsaved
 
 	ackBytes = lengthBytes + 1 + 16

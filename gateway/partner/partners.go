@@ -352,8 +352,12 @@ func (p *Partners) Hand(process directory.Process, shards []int) (map[int]replay
 	if c == nil {
 		return nil, nil
 	}
-	defer keeper{p}.flush(c) // this node's log must not outlive the data that it changes
-	return c.hand(shards)
+	handed, err := c.hand(shards)
+	c.mu.Lock()
+	f := c.disk.files
+	c.mu.Unlock()
+	_ = keeper{p}.flush(f) // this node's log must not outlive the data that it changes; the next write tells of an error
+	return handed, err
 }
 
 // Peek is that of session.Copying.
