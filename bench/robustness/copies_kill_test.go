@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -59,17 +61,10 @@ func TestCopiesOutliveKills(t *testing.T) {
 		l.begin()
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
-		key, other := c.keyOf(victim, "probe"), c.nodes[(slices.Index(c.nodes, victim)+1)%len(c.nodes)]
-		victim.kill()
-		if killed := time.Now(); rand.IntN(2) == 0 {
-			c.await("a write", func() string {
-				if v, err := other.ask("SET", key, "v"); string(v.Text) != "OK" {
-					return fmt.Sprint(v.Format(), err)
-				}
-				return ""
-			})
-			t.Logf("its keys take writes again after %.2f s", time.Since(killed).Seconds())
+		if rand.IntN(2) == 0 {
+			killAndTime(c, victim)
 		} else {
+			victim.kill()
 			time.Sleep(rand.N(3 * time.Second)) // others may take over when the node is back
 		}
 		victim.start()
@@ -79,6 +74,45 @@ func TestCopiesOutliveKills(t *testing.T) {
 		c.inSync(c.nodes...)
 		l.check()
 	}
+}
+
+// killAndTime kills a node, and returns once its keys take writes again. It logs how long that took, and the longest time that a write
+// of a key of another node has taken meanwhile, with its repetitions.
+func killAndTime(c *cluster, victim *node) {
+	leader, _ := c.leads()
+	keys := map[*node]string{}
+	for _, n := range c.nodes {
+		keys[n] = c.keyOf(n, "probe")
+	}
+	others := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == victim })
+	write := func(via *node, key string) string {
+		if v, err := via.ask("SET", key, "v"); string(v.Text) != "OK" {
+			return fmt.Sprint(v.Format(), err)
+		}
+		return ""
+	}
+	var over atomic.Bool
+	var probes sync.WaitGroup
+	longest := make([]time.Duration, len(others))
+	defer probes.Wait()
+	defer over.Store(true)
+	victim.kill()
+	killed := time.Now()
+	for i, n := range others {
+		probes.Go(func() {
+			for began := killed; !over.Load(); time.Sleep(5 * time.Millisecond) {
+				ok := write(n, keys[n]) == ""
+				if longest[i] = max(longest[i], time.Since(began)); ok {
+					began = time.Now()
+				}
+			}
+		})
+	}
+	c.await("a write", func() string { return write(others[0], keys[victim]) })
+	took := time.Since(killed)
+	over.Store(true)
+	probes.Wait()
+	c.t.Logf("its keys take writes again after %.2f s, those of others within %.2f s; it led the catalog: %v", took.Seconds(), slices.Max(longest).Seconds(), victim == leader)
 }
 
 var doubles = flag.Int("doubles", 1, "how often TestHeirDies kills two nodes")
