@@ -37,7 +37,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		}
 		t.Cleanup(g.Stop)
 		nodes = append(nodes, g)
-		c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1})
+		c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 		d.Members = append(d.Members, directory.Member{

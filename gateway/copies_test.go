@@ -37,6 +37,25 @@ func copies(t testing.TB, nodes []*gateway.Gateway, n int) {
 	})
 }
 
+// atRest waits until a node has its share of the shards, and has got no new directory for a second.
+func atRest(t testing.TB, g *gateway.Gateway) {
+	t.Helper()
+	var last *directory.Directory
+	var since time.Time
+	eventually(t, "the shards are spread", func() bool {
+		d, own := g.Node.Env.Where.Load(), 0
+		if d != last {
+			last, since = d, time.Now()
+		}
+		for i := range d.Assignments {
+			if d.Mine(i) {
+				own++
+			}
+		}
+		return own == len(d.Assignments)/len(d.Members) && time.Since(since) > time.Second
+	})
+}
+
 // change changes all kinds of keys, on all nodes, some of them in transactions.
 func change(t testing.TB, c *redis.Client, seed uint64, times int) {
 	r, ctx := rand.New(rand.NewPCG(seed, 5)), t.Context()
@@ -132,16 +151,14 @@ func TestCopiesNeedRoom(t *testing.T) {
 func TestDeposedHearsFirst(t *testing.T) {
 	nodes, _ := members(t, 2)
 	copies(t, nodes, 2)
-	if nodes[0].Node.Env.Where.Load().Self != 1 { // the founder has shards from the start
-		slices.Reverse(nodes)
-	}
 	owner, heir := nodes[0], nodes[1]
+	atRest(t, owner) // as calls of Follow must not overlap
 	before := owner.Node.Env.Where.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	d.Me().Process, d.Me().Incarnation = d.LastProcess+1, 0
 	for i := range d.Assignments {
-		d.Assignments[i].Owner = 2
+		d.Assignments[i].Owner = heir.Node.Env.Where.Load().Self
 	}
 	owner.Follow(&d)
 	for _, h := range owner.Node.Env.Shards {

@@ -60,7 +60,7 @@ func beside(t *testing.T) (troupes, redises *redis.Client) {
 	t.Helper()
 	real := target.StartRedis(t, "--enable-debug-command", "yes")
 	_, clients := troupe(t, 3, 16, false)
-	redises = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1})
+	redises = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: memberPatience})
 	t.Cleanup(func() { redises.Close() })
 	return clients[0], redises
 }

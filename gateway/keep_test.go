@@ -42,7 +42,7 @@ func keeping(dir string, told *told) gateway.Config {
 }
 
 func clientOf(t *testing.T, g *gateway.Gateway) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1})
+	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 	t.Cleanup(func() { c.Close() })
 	return c
 }

@@ -53,7 +53,7 @@ func TestLoading(t *testing.T) {
 // askEarly is a client that tries until it is served. It calls refused when it was told
 // that the node loads.
 func askEarly(t *testing.T, addr string, i int, refused func()) {
-	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1})
+	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: memberPatience})
 	defer c.Close()
 	told := sync.OnceFunc(refused)
 	defer told()

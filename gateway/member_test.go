@@ -59,7 +59,7 @@ func together(t testing.TB, configs []gateway.Config) (nodes []*gateway.Gateway,
 			t.Errorf("node %d: %v", i+1, errs[i])
 			continue
 		}
-		clients[i] = redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1})
+		clients[i] = redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 		t.Cleanup(func() { clients[i].Close() })
 	}
 	if t.Failed() {

@@ -63,7 +63,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		}
 		t.Cleanup(g.Stop)
 		c.nodes = append(c.nodes, g)
-		client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2})
+		client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: memberPatience})
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, directory.Member{
@@ -300,7 +300,18 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 			was[i] = taken
 		}
 	}
-	moved(0, 0, 0)
+	// anew counts from when all messages so far have arrived.
+	anew := func() {
+		c.until("messages under way", func() bool {
+			var under uint64
+			for i := range was {
+				sent, taken := c.hub(i).Exchanged()
+				was[i], under = taken, under+sent-taken
+			}
+			return under == 0
+		})
+	}
+	anew()
 	p := c.dial(0)
 	for range 10 {
 		p.do("PUBLISH ch x", ":0")
@@ -324,7 +335,7 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 	b.Close()
 	a.do("PING", "message ch x") // the first of its messages
 	c.until("fewer listeners", func() bool { p.send("PUBLISH chx x"); return p.one() == ":0" })
-	_, was[1] = c.hub(1).Exchanged()
+	anew()
 	p.do("PUBLISH chx x", ":0")
 	p.do("PUBLISH ch x", ":2")
 	moved(0, 1, 1)
@@ -376,7 +387,7 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 
 // choirPublish publishes in bursts; some of them are transactions.
 func choirPublish(ctx context.Context, t *testing.T, g *gateway.Gateway, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1})
+	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 	defer client.Close()
 	conn := client.Conn()
 	defer conn.Close()

@@ -130,7 +130,7 @@ func TestSettingsOfTheCluster(t *testing.T) {
 			t.Error("settings of both kinds at once")
 		}
 		expect(t, clients[0], "OK", "CONFIG", "SET", "requirepass", "secret")
-		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1})
+		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 		defer late.Close()
 		if got := do(t, late, "GET", "k"); !strings.HasPrefix(got, "NOAUTH") {
 			t.Errorf("without the cluster's password: %s", got)
@@ -165,7 +165,7 @@ func TestWideCommandsInTransactions(t *testing.T) {
 	both(t, func(t *testing.T, nodes []*gateway.Gateway, clients []*redis.Client) {
 		share(t, nodes)
 		ctx := t.Context()
-		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim"})
+		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim", ReadTimeout: memberPatience})
 		defer victim.Close()
 		expect(t, victim, "PONG", "PING")
 		id := named(t, clients[0], "victim")

@@ -244,7 +244,7 @@ func TestClientsAreTheClusters(t *testing.T) {
 			t.Error("a killed client goes on")
 		}
 		for _, g := range nodes {
-			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String()}).Subscribe(t.Context(), "news")
+			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: memberPatience}).Subscribe(t.Context(), "news")
 			if _, err := sub.Receive(t.Context()); err != nil {
 				t.Fatal(err)
 			}

@@ -54,7 +54,7 @@ func TestWitness(t *testing.T) {
 		l.check()
 	}
 	for _, n := range c.nodes {
-		client := redis.NewClient(&redis.Options{Addr: n.slotsAddr()})
+		client := redis.NewClient(&redis.Options{Addr: n.slotsAddr(), ReadTimeout: limit})
 		//lint:ignore SA1019 most clients still ask so
 		slots, err := client.ClusterSlots(t.Context()).Result()
 		_ = client.Close()

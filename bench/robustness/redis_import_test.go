@@ -220,7 +220,7 @@ func TestImportFiles(t *testing.T) {
 	must(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
 	for _, preamble := range []string{"yes", "no"} {
 		must(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
-		stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, DB: 3}), true)
+		stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: limit}), true)
 		must(t, source, "BGREWRITEAOF")
 		awaitField(t, source, "aof_rewrite_in_progress", "0")
 		stop()

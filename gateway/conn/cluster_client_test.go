@@ -15,7 +15,7 @@ func TestClusterClient(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Addrs: []string{g.SlotsAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1,
+				Addrs: []string{g.SlotsAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: patience,
 			})
 			t.Cleanup(func() { c.Close() })
 			useClusterClient(t, c)

@@ -281,9 +281,10 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 		t.Fatal("a copy without files counts as saved")
 	}
 	c.with(func() { c.disk.failed = c.disk.failed.Add(-diskAgain) })
-	d.Self, d.Assignments = 2, []directory.Assignment{{Owner: 1, Lender: 2}}
-	d.Members = []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
-	if k.saveLent(&d); k.unsaved(c) != 0 {
+	lent := d
+	lent.Self, lent.Assignments = 2, []directory.Assignment{{Owner: 1, Lender: 2}}
+	lent.Members = []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+	if k.saveLent(&lent); k.unsaved(c) != 0 {
 		t.Error("a node whose disk works again does not get back what it has lent")
 	}
 }

@@ -226,7 +226,7 @@ func TestOrderOfEachPublisher(t *testing.T) {
 		const publishers, messages, listeners = 6, 400, 6
 		var all sync.WaitGroup
 		for i := range listeners {
-			client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Protocol: 2 + i%2})
+			client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: patience})
 			t.Cleanup(func() { client.Close() })
 			sub := client.Subscribe(t.Context(), "ch")
 			if i%3 == 0 {
@@ -266,7 +266,7 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 
 // publishAll publishes in bursts.
 func publishAll(t *testing.T, g *gateway.Gateway, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String()})
+	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: patience})
 	defer client.Close()
 	for n := 0; n < messages; {
 		pipe := client.Pipeline()
