@@ -165,7 +165,14 @@ func (c *instance) drop(failed bool) (offers []*engine.Answer) {
 		return offers
 	}
 	if n.failed = append(n.failed, c.id); len(n.failed) > maxFailed {
+		n.failed[1] = max(n.failed[0], n.failed[1]) // see leftInDoubt
 		n.failed = n.failed[1:]
 	}
 	return offers
+}
+
+// leftInDoubt tells whether the participants of a saga that has ended may have been left to decide. If the list of those is full,
+// its first one stands for all that are as old. The caller holds n.mu.
+func leftInDoubt(n *Coordinators, id engine.SagaID) bool {
+	return slices.Contains(n.failed, id) || len(n.failed) == maxFailed && id <= n.failed[0]
 }

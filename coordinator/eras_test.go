@@ -6,17 +6,23 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 )
+
+// thirdIs makes the third member of a peer rig up or down, in a cluster whose members are all of this version.
+func thirdIs(r *rig, state directory.State) {
+	d := *r.node.Env.Where.Load()
+	d.Epoch, d.Level, d.Members = d.Epoch+1, catalog.Level, slices.Clone(d.Members)
+	d.Members[2].State = state
+	r.node.Follow(&d)
+}
 
 // preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.
 func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.Order, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)
-		d := *r.node.Env.Where.Load()
-		d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
-		d.Members[2].State = directory.Up
-		r.node.Follow(&d)
+		thirdIs(r, directory.Up)
 		done := make(chan struct{})
 		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
 		for runs = nil; len(runs) < 2; {
@@ -44,12 +50,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 			p.cut, p.suspected = true, !c.knows
 			p.mu.Unlock()
 			if c.prepared {
-				for i, run := range runs {
-					r.sagas.Take(&engine.Answer{
-						Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.Process(i + 2),
-						Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
-					})
-				}
+				vote(r, runs)
 				select {
 				case <-done:
 				case <-time.After(patience):
@@ -76,5 +77,76 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				t.Error("the saga has ended")
 			}
 		})
+	}
+}
+
+// vote answers the orders to prepare.
+func vote(r *rig, runs []*engine.Order) {
+	for i, run := range runs {
+		r.sagas.Take(&engine.Answer{
+			Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.Process(i + 2),
+			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
+		})
+	}
+}
+
+// One participant is down that was to commit. The order to keep the outcome may be lost on the way to the other one, which has answered
+// the order before it. Eras must not go on then, as it would forget what the first will ask for.
+func TestErasWaitUntilKept(t *testing.T) {
+	r, p, runs, done := preparing(t)
+	thirdIs(r, directory.Down)
+	vote(r, runs)
+	<-done
+	committed := engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
+	r.sagas.Take(&committed)
+	first, keeps := r.node.Env.Eras.Now(), 0
+	r.ticking()
+	r.until("the order to keep it, again and again", func() bool {
+		for _, o := range p.sent() {
+			if o.Keep {
+				keeps++
+			}
+		}
+		return keeps > 5 || r.node.Env.Eras.Now() > first+1
+	})
+	if r.node.Env.Eras.Now() > first+1 {
+		t.Fatal("eras go on")
+	}
+	committed.Kept = true
+	r.sagas.Take(&committed)
+	r.until("later eras", func() bool { return r.node.Env.Eras.Now() > first+5 })
+}
+
+// A coordinator without a participant of its own has given up on two that were asked to prepare. One has committed with the other's yes,
+// and must not be told to forget that: the other may not know it yet.
+func TestOutcomeInDoubtIsKept(t *testing.T) {
+	r, p := newPeerRig(t)
+	thirdIs(r, directory.Up)
+	done := make(chan struct{})
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
+	var runs []*engine.Order
+	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	p.cutFor(reachPatience)
+	r.ticking()
+	<-done
+	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })
+	p.cutFor(0)
+	p.sent()
+	r.sagas.Take(&engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, Kept: true})
+	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.OrderResolve {
+		t.Errorf("it is told %+v", told[0])
+	}
+}
+
+// Sagas in doubt that the node has no room to remember do not count as ended.
+func TestManyInDoubt(t *testing.T) {
+	r, _ := newPeerRig(t)
+	for i := range maxFailed + 10 {
+		r.sagas.giveUp(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
+	}
+	for i := range maxFailed + 10 {
+		if o := r.sagas.orphan(&engine.Answer{Kind: engine.AnswerCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.OrderResolve {
+			t.Fatalf("a participant of saga %d is told %d", i, o.Kind)
+		}
 	}
 }

@@ -2,9 +2,9 @@ package coordinator
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -100,9 +100,14 @@ const reachPatience = 5000
 func (n *Coordinators) Order(o *engine.Order) *engine.Answer {
 	a := n.participants.take(o)
 	if a != nil {
-		a.From = cmp.Or(o.To, n.env.Process())
+		sign(n, a, cmp.Or(o.To, n.env.Process()))
 	}
 	return a
+}
+
+// sign notes in an answer whose it is, and takes out what an older version cannot read, if the cluster may have one.
+func sign(n *Coordinators, a *engine.Answer, from directory.Process) {
+	a.From, a.Kept = from, a.Kept && n.env.Where.Load().Level >= catalog.LevelOfKept
 }
 
 // Fence ends the sagas of this node's clients, as the node may not serve any more.
@@ -117,7 +122,7 @@ func (n *Coordinators) Answer(a *engine.Answer) { tell(n, a, n.env.Process()) }
 // tell sends the answer of a process's participant to its saga's coordinator.
 func tell(n *Coordinators, a *engine.Answer, from directory.Process) {
 	to := saga.ProcessOf(a.Saga)
-	if a.From = from; to == n.env.Process() {
+	if sign(n, a, from); to == n.env.Process() {
 		n.Take(a)
 		return
 	}
@@ -182,7 +187,7 @@ func (n *Coordinators) orphan(a *engine.Answer) *engine.Order {
 	switch {
 	case a.Attempt == 0: // it has only the key that it was offered
 		o.Kind, o.Work = engine.OrderDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
-	case slices.Contains(n.failed, a.Saga):
+	case leftInDoubt(n, a.Saga):
 		o.Kind = engine.OrderResolve
 	case a.Kind == engine.AnswerCommitted:
 		o.Kind = engine.OrderCommit

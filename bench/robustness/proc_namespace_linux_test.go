@@ -14,6 +14,9 @@ import (
 // insideEnv names the test that runs in a network of its own.
 const insideEnv = "ROBUSTNESS_NETWORK_OF"
 
+// insideLimit is how long that may take. It may check several histories, each for as long as a busy machine needs.
+const insideLimit = 10 * decideLimit
+
 // ownNetwork runs the test once more, as a process with a network of its own, where
 // nothing listens and nobody else is; and tells whether this is there. Where the
 // machine does not let it have one, it says why.
@@ -30,7 +33,7 @@ func ownNetwork(t *testing.T, programs ...string) (inside bool, refused string) 
 		}
 	}
 	args := []string{"-test.run=^" + t.Name() + "$", "-test.v", "-seed=" + strconv.FormatUint(*seed, 10), "-churn=" + churn.String()}
-	cmd := exec.CommandContext(testContext(t), os.Args[0], args...)
+	cmd := exec.CommandContext(t.Context(), os.Args[0], append(args, "-test.timeout="+insideLimit.String())...)
 	cmd.Env = append(os.Environ(), insideEnv+"="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	if os.Getuid() != 0 {

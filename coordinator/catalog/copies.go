@@ -11,7 +11,7 @@ import (
 // Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
 // level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
 // copies at once. Versions from before are of level 0, and know none. Later levels are named where they count.
-const Level = 8
+const Level = 9
 
 // LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
 const LevelOfPatches = 6
@@ -19,6 +19,9 @@ const LevelOfPatches = 6
 // LevelOfRoom is the first one at which partners are asked whether they have room for a copy, which directory they have followed,
 // and what their disks lack.
 const LevelOfRoom = 7
+
+// LevelOfKept is the first one at which participants say whether they keep an outcome, see engine.Answer.Kept.
+const LevelOfKept = 9
 
 // levelOfWitnesses is the first one at which a member can be a witness.
 const levelOfWitnesses = 3

@@ -162,7 +162,7 @@ func (p *participant) repeat(o *engine.Order) *engine.Answer {
 func (p *participant) outcome() *engine.Answer {
 	a := &engine.Answer{Kind: engine.AnswerAborted, Saga: p.saga, Attempt: p.attempt}
 	if p.state == committed {
-		a.Kind = engine.AnswerCommitted
+		a.Kind, a.Kept = engine.AnswerCommitted, p.pinned
 	}
 	return a
 }

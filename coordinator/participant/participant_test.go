@@ -282,7 +282,10 @@ func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.OrderCommit, 1)
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Ending: engine.Ending{Keep: true}})
+	if !n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Ending: engine.Ending{Keep: true}}).Kept {
+		t.Error("it does not say that it keeps the outcome")
+	}
+	n.end(1, engine.OrderCommit, 1) // the order from before, which comes late
 	live := func() int { return len(n.nodes[1].stripe(7).live) }
 	other := func(era uint32) { // of the same stripe
 		id := engine.SagaID(8)
@@ -295,7 +298,7 @@ func TestEras(t *testing.T) {
 	if other(2); live() != 1 {
 		t.Fatal("an outcome that was to be kept is forgotten")
 	}
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Era: 2})
+	n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Era: 2, Ending: engine.Ending{Quiet: true}})
 	if other(3); live() != 1 {
 		t.Fatal("it is forgotten after one era")
 	}

@@ -244,13 +244,16 @@ func (n *Participants) finished(t *engine.Task) {
 func (n *Participants) commit(s *stripe, o *engine.Order) *engine.Answer {
 	s.mu.Lock()
 	s.era(n.process(o.Saga)).hear(s, o.Era)
-	p := s.find(o)
+	p, kept := s.find(o), o.Keep
 	switch {
 	case p == nil || p.attempt != o.Attempt: // it was lost with the process before this one
 	case p.ended():
-		if s.know(n, p, o.Era); o.Keep {
+		if o.Keep {
 			p.pinned = true
+		} else if o.Quiet { // the saga has ended everywhere; another order may be older than one that said Keep
+			s.know(n, p, o.Era)
 		}
+		kept = p.pinned
 	case p.state == running:
 		s.mu.Unlock()
 		return nil // a copy of an older attempt's, as it seems
@@ -268,7 +271,7 @@ func (n *Participants) commit(s *stripe, o *engine.Order) *engine.Answer {
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
-	return &engine.Answer{Kind: engine.AnswerCommitted, Saga: o.Saga, Attempt: o.Attempt}
+	return &engine.Answer{Kind: engine.AnswerCommitted, Saga: o.Saga, Attempt: o.Attempt, Kept: kept}
 }
 
 // abort takes the attempt's changes back, unless its participants decide among themselves.

@@ -3,6 +3,7 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -55,7 +56,7 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 	case engine.AnswerAborted:
 		c.abortedAt(l)
 	case engine.AnswerCommitted:
-		c.committedAt(l)
+		c.committedAt(l, a.Kept)
 	case engine.AnswerLost, engine.AnswerDown, engine.AnswerUnreachable, engine.AnswerCut:
 		c.missed(l, a.Kind)
 	}
@@ -126,10 +127,13 @@ func (c *Coordinator) abortedAt(l *link) {
 }
 
 // committedAt is where a participant has committed: as it was told, or as all have decided
-// who could not reach this node for a while.
-func (c *Coordinator) committedAt(l *link) {
+// who could not reach this node for a while. If all are to keep the outcome, an answer without
+// kept is to an earlier order, and the last one may be lost. Older versions do not say kept.
+func (c *Coordinator) committedAt(l *link, kept bool) {
 	if c.phase == committing {
-		c.settle(l, engine.OrderCommit)
+		if kept || !c.kept || c.env.directory().Level < catalog.LevelOfKept {
+			c.settle(l, engine.OrderCommit)
+		}
 		return
 	}
 	c.run.stop()
@@ -190,10 +194,10 @@ func (c *Coordinator) aborted() {
 		// All others went down or are cut off that were asked to prepare, and some will be back with what they have promised. Until
 		// then the participant on this node keeps its keys.
 		c.port.Order(c.links[i].to, c.links[i].process, c.head(engine.OrderResolve))
-		c.inDoubt = true
 	}
 	switch {
 	case c.voting(): // all that were asked have gone down or are cut off: they may have committed before
+		c.inDoubt = true
 		c.fail(ErrUnknown)
 		c.phase.to(ended)
 	case c.failure != "":

@@ -132,6 +132,9 @@ type Answer struct {
 	Attempt uint64
 	From    directory.Process // the participant's
 
+	// Kept, of AnswerCommitted: the participant remembers the outcome until it is told that the saga has ended everywhere.
+	Kept bool
+
 	// Of AnswerRan.
 	Round uint32
 	Wrote bool   // the saga has changed something there

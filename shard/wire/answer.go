@@ -6,9 +6,16 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
+// committedAndKept stands for the kind of an engine.AnswerCommitted with Kept. Older versions cannot read it.
+const committedAndKept = 0x40 | byte(engine.AnswerCommitted)
+
 // AppendAnswer appends a.
 func AppendAnswer(dst []byte, a *engine.Answer) []byte {
-	dst = append(dst, byte(a.Kind))
+	kind := byte(a.Kind)
+	if a.Kept {
+		kind = committedAndKept
+	}
+	dst = append(dst, kind)
 	dst = binary.AppendUvarint(dst, uint64(a.Saga))
 	dst = binary.AppendUvarint(dst, a.Attempt)
 	dst = binary.AppendUvarint(dst, uint64(a.From))
@@ -41,10 +48,14 @@ func ParseAnswer(b []byte, shards int) (*engine.Answer, error) {
 // ParseAnswerInto is ParseAnswer, but reuses the memory of a's list of ends.
 func ParseAnswerInto(a *engine.Answer, b []byte, shards int) error {
 	in := reader{b: b}
+	kind := in.byte()
 	*a = engine.Answer{
-		Ends: a.Ends[:0],
-		Kind: engine.AnswerKind(in.upTo(uint64(engine.AnswerDoubt))), Saga: engine.SagaID(in.uint()),
-		Attempt: in.uint(), From: in.process(),
+		Ends: a.Ends[:0], Kind: engine.AnswerKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.process(),
+	}
+	if kind == committedAndKept {
+		a.Kind, a.Kept = engine.AnswerCommitted, true
+	} else if a.Kind > engine.AnswerDoubt {
+		in.fail()
 	}
 	switch a.Kind {
 	case engine.AnswerRan:

@@ -174,6 +174,8 @@ func drawAnswer(t *rapid.T) *engine.Answer {
 			end = rapid.IntRange(end, len(a.Out)).Draw(t, "end")
 			a.Ends = append(a.Ends, end)
 		}
+	case engine.AnswerCommitted:
+		a.Kept = rapid.Bool().Draw(t, "kept")
 	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt:
 		a.Round = rapid.Uint32().Draw(t, "round")
 	case engine.AnswerHanded:
