@@ -13,7 +13,7 @@ type Blocked struct {
 	Timeout int64 // milliseconds from the call's time on, 0: none
 	// Resume makes the command run again, as a saga of its own, once a key of Waiter.Kind is
 	// ready. That key is locked for the saga, so that nobody overtakes it. Waiter.Serve is not
-	// used then.
+	// used then. It is for moves between lists: the call's Args[2] is the key that it fills.
 	Resume bool
 	// Args, if not nil, are the call's when it runs again.
 	Args [][]byte

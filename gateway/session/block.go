@@ -47,8 +47,12 @@ func await(s *Session, from int64, call *saga.Call, why *saga.Blocked) {
 	if why.Resume || b.remote(d) {
 		handed := uint64(0)
 		begin := s.Server.Sagas.Handoff(w.Saga, b.call, func() {
-			b.ran()
-			s.Server.admission.handed.end(handed)
+			others := s.Server.Stats.Blocked.Load() > 1
+			if b.ran(); why.Resume && others { // a move may wake one of them, as its destination's shard commits it
+				behind(env.Shards[env.ShardOf(b.call.Args[2])], func() { s.Server.admission.handed.end(handed) })
+			} else {
+				s.Server.admission.handed.end(handed)
+			}
 		})
 		w.Handoff = func(db int, key []byte, position uint64) {
 			handed = s.Server.admission.handed.begin()

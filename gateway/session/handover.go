@@ -5,7 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // handovers are the blocked clients of this node that a shard has given a key, so that their commands run again as sagas.
@@ -76,6 +78,16 @@ func (h *handovers) due() (due []func()) {
 		return append(due, h.due()...)
 	}
 	return due
+}
+
+// behind calls f once a shard has done what it was told so far: at once if it is idle.
+func behind(h *shard.Handle, f func()) {
+	if !h.Mailbox.TryAcquire() {
+		h.Tell(shard.Func(func(*engine.Engine) { f() }))
+		return
+	}
+	h.Mailbox.Release()
+	f()
 }
 
 // followed keeps back the reply of a command that has run at once, from start on, until clients that it has woken are served.

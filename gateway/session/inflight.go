@@ -159,7 +159,7 @@ func (f *inflight) postTo(h *shard.Handle, req *engine.Request) {
 func (f *inflight) tell(h *shard.Handle, own *engine.Request, ticket uint64) {
 	own.Out = &reply.Writer{Proto: f.s.Conn.W.Proto}
 	own.Refused = false
-	own.Done = func() {
+	done := func() {
 		f.s.posts.whileOpen(func() {
 			if own.Refused {
 				f.retry(ticket, keyCommand{own.Cmd, own.DB, own.Slot, own.Args, own.Client})
@@ -167,6 +167,15 @@ func (f *inflight) tell(h *shard.Handle, own *engine.Request, ticket uint64) {
 				f.finished(ticket, own.Out.Buf)
 			}
 		})
+	}
+	handed := &f.s.Server.admission.handed
+	before := handed.begun.Load()
+	own.Done = func() {
+		if own.Cmd.Flags&command.Write != 0 && !own.Refused && handed.begun.Load() != before { // as router.followed
+			handed.after(done)
+		} else {
+			done()
+		}
 	}
 	h.Tell(own)
 }
