@@ -1,21 +1,16 @@
 package coordinator
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // thirdIs makes the third member of a peer rig up or down, in a cluster whose members are all of this version.
 func thirdIs(r *rig, state directory.State) {
-	d := *r.node.Env.Where.Load()
-	d.Epoch, d.Level, d.Members = d.Epoch+1, catalog.Level, slices.Clone(d.Members)
-	d.Members[2].State = state
-	r.node.Follow(&d)
+	r.change(func(d *directory.Directory) { d.Members[2].State = state })
 }
 
 // preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.

@@ -126,6 +126,7 @@ func (c *instance) crashed() {
 		return
 	}
 	c.n.giveUp(c)
+	saga.KeepOutcome(&c.coordinator)
 	c.coordinator.Abandon()
 	if !c.coordinator.Answered() {
 		out := reply.Writer{Proto: c.call.Out.Proto}

@@ -137,6 +137,7 @@ func (p *Past) Revive(n *Coordinators) {
 	for _, id := range p.committed {
 		of := directory.Process(id.Of)
 		all[of] = n.participants.takeOver(of, n)
+		all[of].Remember(id, n.base.Now()) // at once, for checkpoints
 	}
 	p.await(func() {
 		log, now := n.base.Log(), n.base.Now()
@@ -148,11 +149,10 @@ func (p *Past) Revive(n *Coordinators) {
 			}
 			all[was.Of].Restore(was.Promise, now)
 		}
-		for _, id := range p.committed {
-			if p.of != 0 {
+		if p.of != 0 {
+			for _, id := range p.committed {
 				log.Remind(id)
 			}
-			all[directory.Process(id.Of)].Remember(id, now)
 		}
 		for _, of := range slices.Sorted(maps.Keys(all)) {
 			all[of].Wake()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -29,5 +30,18 @@ func TestTwoTakeovers(t *testing.T) {
 	}
 	if Unpromised(r.sagas, 8); !answers(8) {
 		t.Error("nobody answers for a process that an earlier one has taken over")
+	}
+}
+
+// A checkpoint may begin before all shards of the last process are open. It must have the outcomes, as the log before it goes.
+func TestOutcomesAreThereBeforeTheShards(t *testing.T) {
+	r, _ := newPeerRig(t)
+	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
+	past, err := NewPast(0, &replay.State{Shards: map[int]replay.Shard{here: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if past.Revive(r.sagas); len(Outcomes(r.sagas)) != 1 {
+		t.Errorf("the outcomes are %v", Outcomes(r.sagas))
 	}
 }

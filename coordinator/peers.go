@@ -60,7 +60,7 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process,
 		return n.participants.take(o)
 	case m.State == directory.Down:
 		return away(where, to, o, engine.AnswerDown)
-	case !n.env.Eras.Early(p, o.Era) && (d != nil && d.Order(to, o) || n.peers.Order(to, o)):
+	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.Order(to, o) || n.peers.Order(to, o)):
 		return nil
 	case cutOff(n.peers, to):
 		return &engine.Answer{Kind: engine.AnswerCut}

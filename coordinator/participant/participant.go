@@ -39,6 +39,7 @@ type round struct {
 type vote struct {
 	// prepared is as of the last round: it has promised to do what is decided.
 	prepared  bool
+	confirms  bool                // it was prepared before the last round, which only asks whether its locks are still there
 	undecided []directory.Process // participants whose Yes is still wanted
 	bound     bool                // its Yes has been given, or is being counted, or may have been by an earlier process
 	alone     bool                // the coordinator has failed
@@ -64,6 +65,10 @@ const (
 
 type mark struct{ out, ends int }
 
+// confirming tells that p was prepared, and waits for its shards to say that the locks are still there. It must not abort meanwhile: on the
+// coordinator's node it counts as a Yes once that is down.
+func (p *participant) confirming() bool { return p.confirms && p.state == running }
+
 func (p *participant) ended() bool { return p.state >= committed }
 
 // begin begins a round and returns its work. If there is none, the shards are asked whether
@@ -75,7 +80,7 @@ func (p *participant) begin(o *engine.Order) []engine.Work {
 	}
 	p.state, p.number, p.heard = running, o.Round, o.Now
 	p.inside, p.pending, p.late, p.marks, p.result = true, len(work), nil, p.marks[:0], engine.Ran
-	if len(o.Prepare) > 0 {
+	if p.confirms = p.prepared; len(o.Prepare) > 0 {
 		p.prepared, p.undecided = true, append(p.undecided[:0], o.Prepare...)
 	}
 	p.answer = engine.Answer{Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.answer.Out[:0], Ends: p.answer.Ends[:0]}

@@ -81,14 +81,10 @@ func (s *stripe) find(o *engine.Order) *participant {
 }
 
 // fade forgets what an earlier process has committed, once nobody has been missing for long who may ask.
-func (s *stripe) fade(n *Participants, now int64) {
+func (s *stripe) fade(now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case len(s.committed) == 0:
-	case n.host.Missing() || s.all > now:
-		s.all = now
-	case now-s.all >= keptAfter:
+	if now-s.all >= keptAfter {
 		s.committed = nil
 	}
 }

@@ -93,6 +93,9 @@ func (n *Participants) asked(s *stripe, o *engine.Order) {
 		}
 	case p != nil && p.attempt == o.Attempt && p.state == ran && p.prepared:
 		p.bound, vote.Kind = true, engine.OrderYes
+	case p != nil && p.attempt == o.Attempt && p.confirming(): // the other one asks again
+		s.mu.Unlock()
+		return
 	case p != nil && p.inside:
 		p.doomed = true
 	default:
@@ -148,24 +151,27 @@ func (n *Participants) Tick(now int64) {
 	if n.asleep.Load() {
 		return
 	}
+	missing := n.host.Missing()
 	for i := range n.stripes {
 		s := &n.stripes[i]
-		for _, id := range s.silent(now) {
+		for _, id := range s.silent(now, missing) {
 			n.remind(s, id, now)
 		}
-		s.fade(n, now)
+		s.fade(now)
 	}
 }
 
 // silent returns the sagas that a participant has waited for, in their order.
-func (s *stripe) silent(now int64) (ids []engine.SagaID) {
+func (s *stripe) silent(now int64, missing bool) (ids []engine.SagaID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	skipped := int64(0)
 	if s.now != 0 {
 		skipped = max(now-s.now-longestTick, 0)
 	}
-	s.now, s.all = now, s.all+skipped
+	if s.now, s.all = now, s.all+skipped; missing || s.all > now {
+		s.all = now
+	}
 	for id, p := range s.live {
 		p.heard = min(p.heard+skipped, now) // else the clock was set back
 		least := int64(resolveAfter)
@@ -196,7 +202,7 @@ func (n *Participants) remind(s *stripe, id engine.SagaID, now int64) {
 	}
 	switch {
 	case p.ended() && silence >= keptAfter && (gone || p.alone && p.pinned):
-		if p.heard = now; !n.host.Missing() { // else who is missing may ask
+		if p.heard = now; now-s.all >= keptAfter { // else who is missing may ask, or who has just come back
 			s.forget(p)
 		}
 		if gone {
@@ -211,7 +217,7 @@ func (n *Participants) remind(s *stripe, id engine.SagaID, now int64) {
 		s.mu.Unlock()
 		n.host.Tell(a)
 		return
-	case p.ended(), standing == Up:
+	case p.ended(), standing == Up, p.confirming():
 	case standing >= Down, p.prepared && p.state == ran, silence >= patience:
 		n.resolve(s, p, coordinator, now)
 		return

@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -96,9 +97,10 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 // the saga has ended long after they would have forgotten that, so they are told to remember;
 // then the saga need not hold up its era any more.
 func (c *Coordinator) keepFor(away *link) {
-	if !away.owed && away.waiting {
-		away.owed = true
-		c.env.Eras.Owe(away.process, c.era)
+	if away.owed == 0 && away.waiting {
+		_, as := c.env.directory().Heir(away.process)
+		away.owed = cmp.Or(as, away.process)
+		c.env.Eras.Owe(away.owed, c.era)
 	}
 	if !c.kept {
 		c.kept = true
@@ -108,8 +110,21 @@ func (c *Coordinator) keepFor(away *link) {
 			}
 		}
 	}
-	if !c.links.awaits() {
-		c.leave()
+}
+
+// KeepOutcome tells the participants of a saga that is committed to keep that, as its coordinator is given up: one that it has not
+// told will ask the others. Each is tried once, whatever panics.
+func KeepOutcome(c *Coordinator) {
+	if c.phase != committing {
+		return
+	}
+	for i := range c.links {
+		func() {
+			defer func() { _ = recover() }()
+			o := c.head(engine.OrderCommit)
+			o.Keep = true
+			c.port.Order(c.links[i].to, c.links[i].process, o)
+		}()
 	}
 }
 

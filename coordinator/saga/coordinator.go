@@ -158,6 +158,9 @@ func (c *Coordinator) proceed() {
 				c.sendEnd(i, engine.OrderAbort)
 			}
 		}
+		if c.kept && !c.links.awaits() { // each has said that it keeps the outcome, or hears of no later era before
+			c.leave()
+		}
 		if c.waiting > 0 {
 			return
 		}

@@ -11,12 +11,12 @@ import (
 type link struct {
 	to      directory.Number
 	process directory.Process
+	owed    directory.Process // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
 	round   uint32
 	kind    engine.OrderKind // of the last order
 	reached bool             // one may have arrived
 	voted   bool             // it was asked to prepare
 	waiting bool             // it is not answered yet
-	owed    bool             // it has not heard yet that it must keep the outcome, see participant.Eras.Owe
 	quiet   bool             // since the last tick nothing was sent
 	stuck   bool             // it waits for locks
 	cut     bool             // it could not be told to abort, and is not down
@@ -67,14 +67,14 @@ func (list links) remote(self directory.Number) bool {
 
 // awaits tells whether a participant has not answered that can be reached.
 func (list links) awaits() bool {
-	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && !l.owed })
+	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && l.owed == 0 })
 }
 
 // pay notes that the participant need not be told any more to keep the outcome of a saga of this era.
 func (l *link) pay(e *Env, era uint32) {
-	if l.owed {
-		l.owed = false
-		e.Eras.Pay(l.process, era)
+	if l.owed != 0 {
+		e.Eras.Pay(l.owed, era)
+		l.owed = 0
 	}
 }
 

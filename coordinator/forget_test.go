@@ -1,0 +1,135 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// byHand is the port of a coordinator that a test drives, whose participants are all on other nodes: 2, 3 and 4.
+type byHand struct {
+	*saga.Coordinator
+	r    *rig
+	last engine.Order
+}
+
+func (h *byHand) Order(to directory.Number, p directory.Process, o *engine.Order) *engine.Answer {
+	h.last = *o
+	return h.r.sagas.order(nil, to, p, o)
+}
+func (*byHand) Post(func())                   {}
+func (*byHand) Blocked(*saga.Blocked)         {}
+func (*byHand) Reply(*reply.Writer, []func()) {}
+
+func (h *byHand) says(from directory.Process, a engine.Answer) {
+	a.Saga, a.Attempt, a.From = h.last.Saga, h.last.Attempt, from
+	h.Answer(&a)
+}
+
+// ticks lets time pass, and returns how many eras have.
+func (h *byHand) ticks() uint32 {
+	eras := &h.r.node.Env.Eras
+	first := eras.Now()
+	for range 10 {
+		h.Tick()
+		eras.Tick()
+	}
+	return eras.Now() - first
+}
+
+// change makes the rig's node follow a changed directory, of a cluster whose members are all of this version.
+func (r *rig) change(f func(*directory.Directory)) {
+	d := *r.node.Env.Where.Load()
+	d.Epoch, d.Level, d.Members, d.Assignments = d.Epoch+1, catalog.Level, slices.Clone(d.Members), slices.Clone(d.Assignments)
+	f(&d)
+	r.node.Follow(&d)
+}
+
+// preparedThree returns a saga that has asked three other nodes to prepare.
+func preparedThree(t *testing.T) (*byHand, *fakePeers) {
+	r, p := newPeerRig(t)
+	r.change(func(d *directory.Directory) {
+		d.Members[2].State, d.LastProcess = directory.Up, 4
+		d.Members = append(d.Members, directory.Member{Number: 4, Process: 4})
+		d.Assignments[nowhere] = directory.Assignment{Owner: 4, Epoch: 1}
+	})
+	h := &byHand{r: r}
+	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(there), "1", r.nameAt(down), "2", r.nameAt(nowhere), "3"}), h, nil)
+	h.Start()
+	return h, p
+}
+
+func (h *byHand) allVote() {
+	for from := range directory.Process(3) {
+		h.says(from+2, engine.Answer{Kind: engine.AnswerRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
+	}
+}
+
+// Two go down together. The third has committed long before, and the order to keep that is lost on the way to it.
+func TestErasWaitForTheLastOfThree(t *testing.T) {
+	h, _ := preparedThree(t)
+	h.allVote()
+	h.says(3, engine.Answer{Kind: engine.AnswerCommitted})
+	h.says(4, engine.Answer{Kind: engine.AnswerCommitted})
+	h.r.change(func(d *directory.Directory) { d.Members[1].State, d.Members[2].State = directory.Down, directory.Down })
+	if eras := h.ticks(); eras > 1 {
+		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
+	}
+	h.says(4, engine.Answer{Kind: engine.AnswerCommitted, Kept: true})
+	if h.ticks() < 5 {
+		t.Error("eras do not go on")
+	}
+}
+
+// A participant's next process has committed, and is out of reach when it is to keep that. It must not hear of later eras before.
+func TestDebtIsToTheHeir(t *testing.T) {
+	h, p := preparedThree(t)
+	h.r.change(func(d *directory.Directory) {
+		d.Members[1].Process, d.LastProcess, d.Former = 5, 5, []directory.Former{{Process: 2, Member: 2}}
+	})
+	h.allVote()
+	h.says(5, engine.Answer{Kind: engine.AnswerCommitted})
+	p.cutFor(reachPatience)
+	if h.ticks() < 5 {
+		t.Fatal("eras do not go on")
+	}
+	p.cutFor(0)
+	p.sent()
+	h.r.sagas.order(nil, 2, 5, &engine.Order{Kind: engine.OrderRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Now()})
+	if len(p.sent()) > 0 {
+		t.Error("it gets an order that makes it forget what 3 will ask for")
+	}
+	h.says(5, engine.Answer{Kind: engine.AnswerCommitted, Kept: true})
+	if eras := &h.r.node.Env.Eras; eras.Early(5, eras.Now()) || eras.Early(2, eras.Now()) {
+		t.Error("the debt is not paid")
+	}
+}
+
+// panicky cannot send an order to commit to node 3.
+type panicky struct{ *fakePeers }
+
+func (p panicky) Order(to directory.Number, o *engine.Order) bool {
+	if to == 3 && o.Kind == engine.OrderCommit {
+		panic("a defect")
+	}
+	return p.fakePeers.Order(to, o)
+}
+
+// A coordinator is given up that has told one to commit and not the other, which will ask the first.
+func TestGivenUpWhileCommitting(t *testing.T) {
+	r, p := newPeerRig(t)
+	thirdIs(r, directory.Up)
+	r.sagas.SetPeers(panicky{p})
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() {})
+	var runs []*engine.Order
+	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	vote(r, runs)
+	r.until("the order to keep the outcome", func() bool {
+		return slices.ContainsFunc(p.sent(), func(o *engine.Order) bool { return o.Keep })
+	})
+}

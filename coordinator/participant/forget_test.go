@@ -1,0 +1,56 @@
+package participant
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// One that was missing for long is back, and has not asked yet, just when the other looks whether it may forget.
+func TestOutcomeOutlastsTheReturn(t *testing.T) {
+	n := newNet(t).keep()
+	n.tick(1)
+	n.run(1, 1, 1, true, 3)
+	n.run(2, 1, 1, true, 4)
+	n.end(1, engine.OrderCommit, 1)
+	two := n.restart(2)
+	n.nodes[two].Sleep()
+	n.standing[coordinator], n.standing[two], n.missing = Gone, Down, true
+	n.tick(keptAfter - 2*remindAfter)
+	n.standing[two], n.missing = Up, false
+	n.tick(2 * remindAfter) // its shards are still to come
+	n.nodes[two].Wake()
+	n.ticks()
+	n.did(1, "run 3", "commit 3")
+	n.did(two, "commit 4")
+}
+
+// The participant on the coordinator's node counts as a yes once that is down. So it must not say no after it was prepared, while
+// the coordinator asks whether the locks are still there: the no may be lost.
+func TestNoRefusalWhileConfirming(t *testing.T) {
+	n := newNet(t)
+	for _, m := range n.nodes {
+		m.process = func(engine.SagaID) directory.Process { return 1 }
+	}
+	n.run(1, 1, 1, true, 3)
+	n.run(2, 1, 1, true, 4)
+	n.nodes[1].holds[3] = true
+	n.run(1, 1, 2, false)
+	n.standing[2] = Away // the answer is lost
+	n.nodes[1].Take(&engine.Order{Kind: engine.OrderAsk, Saga: 7, Attempt: 1, From: 2, Now: n.now})
+	n.standing[1], n.standing[2] = Down, Up
+	n.now += resolveAfter
+	n.nodes[2].Tick(n.now)
+	n.did(2, "run 4", "commit 4")
+	n.nodes[1].Take(&engine.Order{Kind: engine.OrderResolve, Saga: 7, Attempt: 1})
+	n.now += patience
+	n.nodes[1].Tick(n.now) // nor does it abort by itself
+	n.did(1, "run 3", "run 3")
+
+	m := n.nodes[1]
+	answer(m.busy[0])
+	m.busy[0].Done(m.busy[0])
+	n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
+	n.did(1, "commit 3")
+}
