@@ -150,8 +150,9 @@ type portableConn struct {
 	free   []byte // an output buffer that is not in use
 	flying int    // bytes that the writer has, as of its last report
 
-	mu  sync.Mutex
-	box box
+	mu     sync.Mutex
+	box    box
+	vacant bool // the connection has ended, and no goroutine is its owner
 }
 
 // box is what other goroutines have for the owner.
@@ -188,7 +189,26 @@ func (c *portableConn) run() {
 		}
 	}
 	h.Turn(c.worker)
+	c.linger()
 	c.sides.Wait()
+}
+
+// linger is the owner of a connection that has ended, until nothing is posted. Sagas that its client has begun go on that way, and
+// give their locks back.
+func (c *portableConn) linger() {
+	for {
+		c.mu.Lock()
+		posted := c.box.posted
+		c.box.posted, c.vacant = nil, len(posted) == 0
+		c.mu.Unlock()
+		if len(posted) == 0 {
+			return
+		}
+		for _, f := range posted {
+			f()
+		}
+		c.driver.handler.Turn(c.worker)
+	}
 }
 
 // turn takes what is in the box and works on it.
@@ -308,7 +328,11 @@ func (c *portableConn) post(f func()) {
 }
 
 func (c *portableConn) postLoop(f func()) {
-	c.tell(func(b *box) { b.posted = append(b.posted, f) })
+	vacant := false
+	c.tell(func(b *box) { b.posted, vacant, c.vacant = append(b.posted, f), c.vacant, false })
+	if vacant {
+		go c.linger()
+	}
 }
 
 func (c *portableConn) borrowBuffer() {}

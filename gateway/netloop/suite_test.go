@@ -270,6 +270,28 @@ func TestPostToAClosedConnection(t *testing.T) {
 	})
 }
 
+// The loop of a connection that has ended still runs what is posted to it, in order: sagas of its client depend on that.
+func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
+	each(t, func(t *testing.T, h *house) {
+		c := h.dial()
+		e := c.session()
+		c.send("k\n")
+		c.expectEnd(0)
+		h.await("the session is closed", e.ended.Load)
+		var ran atomic.Int64
+		for round := range int64(20) {
+			for i := range int64(10) {
+				e.c.PostLoop(func() {
+					if got, want := ran.Add(1), 10*round+i+1; got != want {
+						t.Errorf("function %d ran as number %d", want, got)
+					}
+				})
+			}
+			h.await("all have run", func() bool { return ran.Load() == 10*(round+1) })
+		}
+	})
+}
+
 func TestPostedOutputIsSent(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
 		c := h.dial()
