@@ -71,7 +71,7 @@ func abdicate(p *process) {
 func freeCopies(p *process) {
 	d := p.env.Where.Load()
 	for of, was := range p.w.arbiter.run { // the order has no effect
-		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) {
+		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
 			r.end().Close()
 		}
 	}

@@ -106,6 +106,9 @@ func (w *World) check() {
 			w.trace("was lost with its nodes: %v", o)
 			continue
 		}
+		if o := m.op; o != nil && o.again && o.blocked && o.at.deposed { // it may have seen old data, and its client hears nothing of that
+			continue
+		}
 		kept = append(kept, m)
 	}
 	w.history = kept

@@ -98,3 +98,29 @@ func TestHolders(t *testing.T) {
 		})
 	}
 }
+
+// TestOutcomesOutliveTwoTakeovers: a node without shards has no holders. If its heir dies at once, the next one still knows what it has committed.
+func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
+	r := newPair(t, 0)
+	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
+	l := connect(t, 1, log, r.partner)
+	log.Remind(id)
+	log.Pass()
+	if _, err := l.ask(t.Context(), frameAsk); err != nil {
+		t.Fatal(err)
+	}
+	connect(t, 2, changelog.New(), r.partner)
+	d := *r.where.Load()
+	d.Epoch, d.Self, d.LastProcess = d.Epoch+1, 3, 4
+	d.Members = []directory.Member{{Number: 1, Process: 4}, {Number: 2, Process: 2}, {Number: 3, Process: 3}}
+	d.Former = []directory.Former{{Process: 1, Member: 2, As: 1, Log: 1}}
+	r.partner.mu.Lock()
+	r.partner.prune(&d)
+	r.partner.mu.Unlock()
+	d.Former = []directory.Former{{Process: 1, Member: 3, As: 1, Log: 2}, {Process: 2, Member: 3, As: 2, Log: 2}}
+	r.where.Advance(&d)
+	all, err := r.partner.Take(2)
+	if id.Of = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
+		t.Fatalf("%+v, %v", all, err)
+	}
+}

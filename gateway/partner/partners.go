@@ -222,6 +222,9 @@ func (p *Partners) ended(one *partner) {
 // keptFor is how long a copy is kept whose link has ended, and that the catalog does not count. It may be about to.
 const keptFor = 10 * time.Second
 
+// recalledFor is how long a copy is kept that is takeover.Recalled: far longer than two takeovers take.
+const recalledFor = time.Minute
+
 // tidy frees what is not needed by a new directory.
 func (p *Partners) tidy(d *directory.Directory) {
 	p.mu.Lock()
@@ -267,7 +270,7 @@ func (p *Partners) prune(d *directory.Directory) {
 	for process, c := range p.ours {
 		m := d.Member(c.of.Member)
 		switch {
-		case takeover.Needed(d, process):
+		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
 		case m != nil && m.Process == process && (m.Copied(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:

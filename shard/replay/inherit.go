@@ -54,6 +54,9 @@ func Peek(r *Replay, n int) Shard {
 	}
 }
 
+// Outcomes returns how the sagas have ended that r still knows of. The list is r's own.
+func Outcomes(r *Replay) []Outcome { return r.outcomes }
+
 // Sagas returns records that tell another Replay all that r knows of sagas.
 func Sagas(r *Replay) (records []byte) {
 	for _, o := range r.outcomes {

@@ -160,6 +160,9 @@ func (s *Standby) Inherit(from *replay.State, of uint64, epochs map[int]uint64) 
 	s.err = cmp.Or(s.err, s.log.Flush())
 }
 
+// Outcomes is replay.Outcomes.
+func Outcomes(s *Standby) []replay.Outcome { return replay.Outcomes(s.log) }
+
 // Settled is replay.Settled.
 func (s *Standby) Settled(n int, epoch uint64) *keyspace.Keyspace {
 	if s.err != nil {

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -88,7 +89,16 @@ func (links Links) EndHolders(d *directory.Directory, of directory.Process) {
 }
 
 // Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
-func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (all *replay.State, err error) {
+func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (*replay.State, error) {
+	all, err := gather(d, of, c, copies, links)
+	if all != nil {
+		all.Outcomes = append(recall(d, of, copies), all.Outcomes...)
+	}
+	return all, err
+}
+
+// gather is Take for the shards, and the sagas of the logs that these come from.
+func gather(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (all *replay.State, err error) {
 	missing := lacks(d, c, Shards(d, of, 0))
 	if len(missing) == 0 {
 		share(c, links.holders(d, of))
@@ -108,6 +118,25 @@ func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, l
 	}
 	all, failed := c.End()
 	return all, errors.Join(err, failed)
+}
+
+// recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
+// without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
+func recall(d *directory.Directory, of directory.Process, copies Copies) (committed []replay.Outcome) {
+	for _, f := range d.Former {
+		before := copies(f.Process)
+		if f.Log != of || f.Process == of || f.As != f.Process || before == nil {
+			continue
+		}
+		before.With(func(l Log) {
+			for _, o := range standby.Outcomes(l.Standby()) {
+				if o.Of = cmp.Or(o.Of, uint64(f.Process)); o.Committed {
+					committed = append(committed, o)
+				}
+			}
+		})
+	}
+	return committed
 }
 
 // lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
@@ -194,4 +223,11 @@ func Needed(d *directory.Directory, of directory.Process) bool {
 	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().Process) }
 	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Log == of && f.Member == d.Self }) ||
 		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
+}
+
+// Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
+// it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
+func Recalled(d *directory.Directory, of directory.Process) bool {
+	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Process == of && f.As == of }) &&
+		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Taken == of && !a.HandedOver() })
 }
