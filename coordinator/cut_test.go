@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -145,4 +146,32 @@ func TestOfferOutlastsACut(t *testing.T) {
 	}
 	p.cutFor(0)
 	r.until("the offer", func() bool { return len(p.take()) > 0 })
+}
+
+// A node that has lost its lease may have old data. It must not put that together with what another node has now, also before Fence is called.
+func TestReadsOverNodesNeedTheLease(t *testing.T) {
+	r, p := newPeerRig(t)
+	var fenced atomic.Bool
+	r.sagas.env.Pulse.Fenced = fenced.Load
+	for _, want := range []string{"*2 $-1 $-1", "-" + string(saga.ErrDown)} {
+		call, replied := r.call([]string{"MGET", r.nameAt(here), r.nameAt(there)}), make(chan string, 1)
+		call.Now = time.Now().UnixMilli()
+		r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
+		r.until("the reply", func() bool {
+			for _, o := range p.sent() {
+				a := &engine.Answer{Kind: engine.AnswerRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2}
+				if o.Kind == engine.OrderAbort {
+					a.Kind = engine.AnswerAborted
+				} else if len(o.Work) > 0 {
+					a.Out, a.Ends = []byte("$-1\r\n"), []int{5}
+				}
+				r.sagas.Take(a)
+			}
+			return len(replied) > 0
+		})
+		if got := <-replied; got != want {
+			t.Errorf("MGET: %s, want %s", got, want)
+		}
+		fenced.Store(true)
+	}
 }

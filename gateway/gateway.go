@@ -261,6 +261,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
+	node.Env.Pulse.Fenced = g.Server.Fenced
 	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg, tracking.Riders{Tracker: copies})
 	g.storage.links = openLinks(g)

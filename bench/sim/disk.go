@@ -212,13 +212,14 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 
 // restore gives a shard its prepared sagas back.
 func (s *shardNode) restore(past *coordinator.Past) {
-	before := s.overdue()
+	before, early := s.overdue(), endedEarly(s)
 	if err := past.Restore(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
 	if !s.p.deposed { // what those have set or deleted ends with them
 		s.lingering = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
 		s.doomed = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.lingering, key) })
+		s.early = early
 	}
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -115,7 +116,7 @@ func (r *reference) expire(m *moment) {
 
 // spared notes the keys that linger after all, as the prepared saga that had removed them is aborted.
 func spared(s *shardNode) {
-	if len(s.doomed) == 0 {
+	if takeBack(s); len(s.doomed) == 0 {
 		return
 	}
 	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.doomed, key) })
@@ -123,4 +124,53 @@ func spared(s *shardNode) {
 		s.p.w.history = append(s.p.w.history, &moment{shard: s.index, sure: true, overdue: back})
 	}
 	s.doomed = slices.DeleteFunc(s.doomed, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
+}
+
+// earlyEnd is the end of a key that only a prepared saga has seen, at a process that was lost then. By the time of the shard's next process
+// the key has not ended yet.
+type earlyEnd struct {
+	*moment
+	expiry int64
+}
+
+// endedEarly returns the early ends in the data that a shard opens with, before its prepared sagas are back.
+func endedEarly(s *shardNode) (ends []earlyEnd) {
+	for i := range briefs {
+		name := brief(i)
+		expiry := expiryOf(s, name)
+		if expiry == 0 {
+			continue
+		}
+		for _, m := range slices.Backward(s.p.w.history) {
+			if m.gone == name && (m.at.dead || m.at.deposed) {
+				ends = append(ends, earlyEnd{m, expiry})
+			}
+			if m.gone == name || m.op != nil && m.sure && strings.Contains(m.op.String(), name) {
+				break
+			}
+		}
+	}
+	return ends
+}
+
+// takeBack takes early ends out of the history whose sagas were aborted: the keys are as they were, and nobody has heard otherwise.
+func takeBack(s *shardNode) {
+	w := s.p.w
+	s.early = slices.DeleteFunc(s.early, func(e earlyEnd) bool {
+		back := expiryOf(s, e.gone) == e.expiry || slices.Contains(s.overdue(), e.gone)
+		if back {
+			w.history = slices.DeleteFunc(w.history, func(m *moment) bool { return m == e.moment })
+		}
+		return back || !s.engine.AnyLocked()
+	})
+}
+
+// expiryOf returns when a key of a shard ends; 0: never, or it is not there, or its time has come.
+func expiryOf(s *shardNode, name string) int64 {
+	if !slices.Contains(keysOf(s.engine, 0), name) {
+		return 0
+	}
+	var k keyspace.Key
+	s.engine.KS.Key(&k, 0, []byte(name))
+	return s.engine.KS.Expiry(s.engine.KS.Peek(&k))
 }

@@ -87,6 +87,7 @@ func (n *node) start() {
 	}
 	p.version = someVersion(n)
 	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
+	p.env.Pulse.Fenced = func() bool { return !p.serving() }
 	if w.o.Slices {
 		p.env.Slices = saga.Slices{Most: 1, Slice: 2}
 	}

@@ -14,6 +14,7 @@ type shardNode struct {
 	revived      []string // keys that had ended, and whose end is undone just now
 	lingering    []string // keys whose time had come in the data that it opens with
 	doomed       []string // as lingering, but a prepared saga has removed them
+	early        []earlyEnd
 	stalledUntil int64
 	backlog      []func() // what has come meanwhile
 }

@@ -218,6 +218,8 @@ func (c *Coordinator) conclude() {
 		}
 	case writes:
 		c.commit()
+	case len(c.links) > 1 && c.env.Pulse.fenced(): // what it has read here may be older than the rest
+		c.failure, c.over = ErrDown, true
 	default:
 		c.reply() // nothing to decide: every read was of this moment
 		c.release()

@@ -25,6 +25,8 @@ type Pulse struct {
 	Clock func() int64
 	// Wall is the time of day in Unix milliseconds; nil: no time passes during a call.
 	Wall func() int64
+	// Fenced tells that the node has no lease, so that its shards may be another node's by now; nil: it always has one.
+	Fenced func() bool
 	// steady is the end of shakenFor, by Clock.
 	steady atomic.Int64
 }
@@ -42,6 +44,8 @@ func (p *Pulse) now() int64 {
 	}
 	return p.Clock()
 }
+
+func (p *Pulse) fenced() bool { return p.Fenced != nil && p.Fenced() }
 
 // doubtful tells whether a lock may have been lost since a time.
 func (p *Pulse) doubtful(since int64) bool {
