@@ -176,6 +176,10 @@ func (s *shardNode) carryOut(t *engine.Task) {
 		w.trace("node %d, shard %d: saga %d ends, %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
 	switch o := w.calls[t.Saga]; {
+	case t.Kind == engine.TaskAbort || t.Kind == engine.TaskRetry:
+		if o != nil && o.attempt == t.Attempt && o.moment != nil {
+			o.moment.freed = true
+		}
 	case t.Kind != engine.TaskCommit:
 	case !s.p.deposed || o == nil || o.at == s.p:
 		w.committed(t.Saga, t.Attempt)

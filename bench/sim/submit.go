@@ -97,6 +97,10 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 		o.moment.sure = true
 		w.Stats.Commits++
 		postpone(w, o)
+		if m := o.moment; m.freed { // that process was lost before its log said so, and reads there may have come first
+			w.unhappened(o)
+			o.moment, w.history = m, append(w.history, m)
+		}
 	}
 }
 
