@@ -22,9 +22,9 @@ type moment struct {
 	// What happened is lost if the process at crashes before its log is written up to after.
 	at    *process
 	after uint64
-	wrote bool // a task of its saga has changed something
-	reads bool // it has changed nothing: if its client has the reply, that depends on what was written
-	freed bool // a shard has aborted its saga, and given the locks back
+	wrote bool     // a task of its saga has changed something
+	reads bool     // it has changed nothing: if its client has the reply, that depends on what was written
+	freed *process // that has aborted its saga, and given the locks back
 	own   halves
 	ran   []int // the shards at which its saga has
 	// Without op: the epoch under which the shard opens, and when.

@@ -178,7 +178,7 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	switch o := w.calls[t.Saga]; {
 	case t.Kind == engine.TaskAbort || t.Kind == engine.TaskRetry:
 		if o != nil && o.attempt == t.Attempt && o.moment != nil {
-			o.moment.freed = true
+			o.moment.freed = s.p
 		}
 	case t.Kind != engine.TaskCommit:
 	case !s.p.deposed || o == nil || o.at == s.p:

@@ -97,7 +97,8 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 		o.moment.sure = true
 		w.Stats.Commits++
 		postpone(w, o)
-		if m := o.moment; m.freed { // that process was lost before its log said so, and reads there may have come first
+		// A process has aborted it, and was lost before its log said so. Reads there may have come first.
+		if m := o.moment; m.wrote && m.freed != nil && (m.freed.dead || m.freed.deposed) {
 			w.unhappened(o)
 			o.moment, w.history = m, append(w.history, m)
 		}
