@@ -256,13 +256,19 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 	})
 }
 
+// closedSession returns the session of a connection that has ended.
+func closedSession(h *house) *echo {
+	c := h.dial()
+	e := c.session()
+	c.send("k\n")
+	c.expectEnd(0)
+	h.await("the session is closed", e.ended.Load)
+	return e
+}
+
 func TestPostToAClosedConnection(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
-		c := h.dial()
-		e := c.session()
-		c.send("k\n")
-		c.expectEnd(0)
-		h.await("the session is closed", e.ended.Load)
+		e := closedSession(h)
 		for range 1000 {
 			e.c.Post(func() { t.Error("ran after the end") })
 		}
@@ -273,11 +279,7 @@ func TestPostToAClosedConnection(t *testing.T) {
 // The loop of a connection that has ended still runs what is posted to it, in order: sagas of its client depend on that.
 func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
 	each(t, func(t *testing.T, h *house) {
-		c := h.dial()
-		e := c.session()
-		c.send("k\n")
-		c.expectEnd(0)
-		h.await("the session is closed", e.ended.Load)
+		e := closedSession(h)
 		var ran atomic.Int64
 		for round := range int64(20) {
 			for i := range int64(10) {
