@@ -34,7 +34,6 @@
 //	go test ./bench/robustness -run 'OutliveKills|HeirDies|PowerLoss' -kills 200 -doubles 20 -blackouts 20 -timeout 2h -v
 //	go test ./bench/robustness -run EndsInAnyOrder -ends 10 -count 10 -timeout 1h
 //	go test ./bench/robustness -run PausesAroundTheLease -pauses 100 -timeout 1h
-//	go test ./bench/robustness -run RollingUpgrade -upgrade-from COMMIT
 //
 // Tests of clusters give each node ports of its own and each cluster a name of its
 // own, so that runs at the same time do not meet.
