@@ -41,7 +41,7 @@ func (f *forwarded) end(text string) {
 	}
 	f.ended = true
 	f.op.undone, f.op.unsure = saysNothingDone(text), saysUnknown(text)
-	if f.op.undone && f.cmd.Flags&command.Write == 0 {
+	if f.op.undone && f.cmd.CannotWrite() {
 		f.op.undone, f.op.unsure = false, true // it may have read: see gateway/session
 	}
 	f.op.answer(text, false)
@@ -51,7 +51,7 @@ func (f *forwarded) fail(why reply.Error) { f.end("-" + string(why) + "\r\n") }
 
 // unknown is when the stream has broken that the command was sent over.
 func (f *forwarded) unknown() {
-	if f.cmd.Flags&command.Write == 0 {
+	if f.cmd.CannotWrite() {
 		f.fail(errNodeDown)
 	} else {
 		f.fail(errOutcome)

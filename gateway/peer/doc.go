@@ -8,5 +8,6 @@
 //
 // A stream begins with a hello that names the cluster, the node, its process and the command table. A
 // connection from elsewhere is refused, counted, and logged at most once a second. When a stream
-// breaks, the outcome of its open requests is unknown, and reported as unknown: no request is sent twice.
+// breaks, the outcome of its open requests is unknown, and reported as unknown. A request is returned to
+// its sender, to be sent again, only if its command cannot write (command.Row.CannotWrite).
 package peer

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -50,13 +49,13 @@ func (s *stream) again(list []open) map[uint64][]byte {
 		}
 		var r wire.Request
 		request, table := requests[q.id], s.net.env.Table
-		if wire.ParseCall(request, table, &r) == nil && r.Cmd.Flags&command.Write == 0 {
+		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
 			continue // it shares no key with what is in flight beside it
 		}
 		switch known := wire.ParseRequest(request, table, &r) == nil; {
 		case !known:
 			unsure[asker] = true
-		case r.Cmd.Flags&command.Write != 0:
+		case !r.Cmd.CannotWrite():
 			written[place{asker, r.Slot}] = true
 		case !unsure[asker] && !written[place{asker, r.Slot}]:
 			continue

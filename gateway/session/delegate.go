@@ -97,7 +97,7 @@ func (d *delegated) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.Asker.
 func (d *delegated) Unknown(ticket uint64, request []byte) {
-	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.Flags&command.Write == 0 {
+	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() {
 		d.Refused(ticket, request)
 		return
 	}

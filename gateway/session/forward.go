@@ -123,7 +123,7 @@ func (f *inflight) Refused(ticket uint64, request []byte) {
 // Unknown implements peer.Asker. A command that only reads has certainly changed nothing, and can be sent again.
 func (f *inflight) Unknown(ticket uint64, request []byte) {
 	a := f.s.Replies.find(ticket)
-	if reads := a != nil && a.info.Flags&command.Write == 0; reads && len(request) > 0 {
+	if reads := a != nil && a.info.CannotWrite(); reads && len(request) > 0 {
 		f.Refused(ticket, request)
 		return
 	} else if reads {

@@ -35,6 +35,12 @@ const troupeShards = 12
 // newTroupe starts n nodes. Shard i is at node i mod n.
 func newTroupe(t testing.TB, n int, portable bool) *troupe {
 	t.Helper()
+	return newTroupeBehind(t, n, portable, func(_, port int) int { return port })
+}
+
+// newTroupeBehind is newTroupe for nodes that advertise another peer port than the one they listen on.
+func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *troupe {
+	t.Helper()
 	tr := &troupe{t: t, gone: make([]bool, n), dir: &directory.Directory{
 		Slots: directory.Even(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), Cluster: "test",
 		Assignments: make([]directory.Assignment, troupeShards),
@@ -50,7 +56,7 @@ func newTroupe(t testing.TB, n int, portable bool) *troupe {
 		cfg := gateway.DefaultConfig()
 		cfg.Port, cfg.Shards, cfg.Streams, cfg.Logger, cfg.Portable = 0, troupeShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // so that few keys are enough for prefetching
-		port := l.Addr().(*net.TCPAddr).Port
+		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		g, err := gateway.Start(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -54,6 +54,11 @@ func (r *Row) FullName(parent *Row) string {
 	return parent.Name + "|" + r.Name
 }
 
+// CannotWrite reports whether the spec proves that the command changes nothing. Only such a command may be sent again,
+// or be reported as not executed, when its response is lost. The absence of the Write flag proves nothing, because
+// EVAL, FCALL and PUBLISH do not have it, and PFCOUNT even has the ReadOnly flag although it updates its key.
+func (r *Row) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
+
 // AdmitsArity tells whether a command of this row may have words words, its
 // own name (and its container's) included.
 func (r *Row) AdmitsArity(words int) bool {
