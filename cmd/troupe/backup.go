@@ -35,6 +35,9 @@ func backupCommand() *cobra.Command {
 			if b.every < 0 || b.keep < 0 {
 				return errors.New("--every and --keep cannot be negative")
 			}
+			if err := requireLocalPath(args[0]); err != nil {
+				return err
+			}
 			b.importing, b.dir = newImporting(c, node), args[0]
 			if b.folder, err = backup.Open(b.dir); err != nil {
 				return fmt.Errorf("%w: name another folder", err)
@@ -154,6 +157,9 @@ func restoreCommand() *cobra.Command {
 }
 
 func restore(m *importing, path string) error {
+	if err := requireLocalPath(path); err != nil {
+		return err
+	}
 	dir, name := path, ""
 	if about, err := os.Stat(path); err != nil {
 		return err

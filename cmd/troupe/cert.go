@@ -50,6 +50,9 @@ func certCommand() *cobra.Command {
 		Long:  certHelp,
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, hosts []string) error {
+			if err := requireLocalPath(out); err != nil {
+				return fmt.Errorf("--out: %w", err)
+			}
 			if len(hosts)+len(clients) == 0 {
 				hosts = []string{"127.0.0.1"}
 			}

@@ -23,6 +23,9 @@ func repairCommand() *cobra.Command {
 			if dir == "" {
 				return errors.New("give --dir, the folder of the node")
 			}
+			if err := requireLocalPath(dir); err != nil {
+				return fmt.Errorf("--dir: %w", err)
+			}
 			found, err := gateway.Repair(dir, true)
 			if err != nil {
 				return err

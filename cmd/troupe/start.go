@@ -35,6 +35,9 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 			return err
 		}
 	}
+	if err := requireLocalPath(n.member.Dir); err != nil {
+		return fmt.Errorf("--dir: %w", err)
+	}
 	if strings.EqualFold(cfg.Settings["daemonize"], "yes") && !n.daemon {
 		if whyForeground() == "" {
 			return daemonize(cmd.OutOrStdout())
