@@ -43,7 +43,13 @@ func (c *UsersConfig) start(srv *session.Server) error {
 	if !c.given() {
 		return nil
 	}
-	return conn.ChangeUsers(context.Background(), srv, c.load)
+	return conn.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
+		if err := c.load(d); err != nil {
+			return err
+		}
+		conn.LogSkippedRules(d)
+		return nil
+	})
 }
 
 // foundingUsers returns the settings that give a new cluster the node's users.

@@ -6,8 +6,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -55,8 +57,17 @@ func aclLoad(s *session.Session, r *session.LocalCall) {
 		if err := d.Load(name, string(text)); err != nil {
 			return fmt.Errorf("%w WARNING: ACL errors detected, no change to the previously active ACL rules was performed", err)
 		}
+		LogSkippedRules(d)
 		return nil
 	}, (*reply.Writer).OK)
+}
+
+// LogSkippedRules logs the rules that were left out when the draft was loaded from a file.
+func LogSkippedRules(d *acl.Draft) {
+	if skipped := d.Skipped(); len(skipped) > 0 {
+		slog.Warn("ACL rules have no effect because Troupe does not have the commands that they name",
+			"rules", strings.Join(skipped, ", "))
+	}
 }
 
 // changeUsers changes the users, and answers when all nodes obey them. A node that stays silent has no lease by then, and

@@ -22,8 +22,10 @@ func file(byName map[string]*User) string {
 
 // Load replaces all users by those of an aclfile. If that does not name the default user, it may do everything and has the
 // password of requirepass. The error tells of each wrong line, with the file's name, and shows no password.
+// Rules for commands of a newer Redis or Valkey are left out; see Skipped.
 func (d *Draft) Load(name, text string) error {
 	clear(d.byName)
+	d.skipped = nil
 	var wrong []string
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.Trim(line, spaces); line == "" || line[0] == '#' {
@@ -58,7 +60,7 @@ func (d *Draft) loadLine(file string, number int, words []string) (why string) {
 	case unmatched != "":
 		return at + ": Unmatched parenthesis in selector definition."
 	}
-	switch rule, err := d.put(d.grammar.newUser(name, d.from.Epoch+1), rules); {
+	switch rule, err := d.put(d.grammar.newUser(name, d.from.Epoch+1), d.dropForeign(name, rules)); {
 	case errors.Is(err, errUnknown):
 		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", at, rule, err)
 	case err != nil: // the rule may be a password

@@ -110,7 +110,13 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 		s.commands, s.firstArgs = allCommands, nil
 	case "nocommands", "-@all":
 		s.commands, s.firstArgs = commandSet{}, nil
+	case "alldbs": // Valkey writes this rule for every user. All users have all databases here.
+	case "resetdbs":
+		return errDatabases
 	default:
+		if strings.HasPrefix(strings.ToLower(rule), "db=") {
+			return errDatabases
+		}
 		switch rule[0] {
 		case '~', '%':
 			return s.addKeys(rule)

@@ -65,10 +65,13 @@ type Draft struct {
 	grammar Grammar
 	from    *Users
 	byName  map[string]*User
+	skipped []string // see Skipped
 }
 
 // Draft begins a change.
-func (us *Users) Draft(g Grammar) *Draft { return &Draft{g, us, maps.Clone(us.byName)} }
+func (us *Users) Draft(g Grammar) *Draft {
+	return &Draft{grammar: g, from: us, byName: maps.Clone(us.byName)}
+}
 
 const (
 	errName      ruleError = "Usernames can't contain spaces or null characters"

@@ -1,0 +1,60 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+)
+
+// errDatabases refuses Valkey's rules for databases. Ignoring them would give the user more access than intended.
+const errDatabases ruleError = "Restricting a user to some databases is not supported"
+
+// foreignCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
+// The names were taken from COMMAND LIST and ACL CAT on those servers.
+var foreignCommands = strings.Fields(`
+	@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
+	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring
+	arscan arseek arset
+	hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
+	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
+	xackdel xcfgset xdelex xidmprecord xnack
+	delex delifeq digest increx msetex
+	client|capa client|import-source script|show
+	commandlog commandlog|get commandlog|help commandlog|len commandlog|reset
+	clusterscan trimslots cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
+	cluster|migration cluster|myshardid cluster|slot-stats cluster|syncslots`)
+
+// modulePrefixes are the command prefixes of the modules that ship with Redis 8.
+var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
+
+// isForeign reports whether a rule allows or denies something that only newer servers have. Such a rule can be skipped
+// safely, because the command cannot be run here anyway. Other unknown names remain errors, because a misspelled
+// "-flushall" must not leave the command allowed.
+func isForeign(rule string) bool {
+	if rule == "" || rule[0] != '+' && rule[0] != '-' {
+		return false
+	}
+	name := strings.ToLower(rule[1:])
+	module, _, dotted := strings.Cut(name, ".")
+	return slices.Contains(foreignCommands, name) || dotted && slices.Contains(modulePrefixes, module)
+}
+
+// dropForeign returns a user's rules without the foreign ones, including those inside selectors, and records these in
+// d.skipped.
+func (d *Draft) dropForeign(user string, rules []string) (kept []string) {
+	for _, rule := range rules {
+		switch {
+		case isForeign(rule):
+			d.skipped = append(d.skipped, user+" "+rule)
+		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
+			inner := d.dropForeign(user, strings.Split(rule[1:len(rule)-1], " "))
+			kept = append(kept, "("+strings.Join(inner, " ")+")")
+		default:
+			kept = append(kept, rule)
+		}
+	}
+	return kept
+}
+
+// Skipped returns the rules that the last call of Load left out because they name commands of a newer Redis or Valkey.
+// Each element is a user's name and a rule, separated by a space.
+func (d *Draft) Skipped() []string { return d.skipped }
