@@ -93,6 +93,9 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	if m.level != nil {
 		m.level.Set(s.Level)
 	}
+	for _, setting := range s.Ineffective {
+		g.log.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffect)
+	}
 	if m.tls = s.TLS; g.at.certs != nil {
 		g.at.certs.Set(s.TLS)
 	}

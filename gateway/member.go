@@ -135,8 +135,10 @@ func founding(cfg *Config) (pairs []string) {
 	if n := cfg.Cluster.Copies; n != 0 {
 		pairs = append(pairs, "copies", strconv.Itoa(n))
 	}
-	if seconds, given := cfg.Settings["replace-after"]; given { // only the catalog obeys it
-		pairs = append(pairs, "replace-after", seconds)
+	for _, name := range settings.CatalogOnly {
+		if value, given := cfg.Settings[name]; given {
+			pairs = append(pairs, name, value)
+		}
 	}
 	return pairs
 }
@@ -216,7 +218,9 @@ func (m *member) run() {
 		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, Mark: g.storage.power.marks.Answer,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
-			pairs = append(settings.OfUsers(acl.Stored{}), pairs...) // the node's own users do not hold where the cluster has none
+			// Where the cluster has no users, or no value for a setting that only the catalog obeys, the defaults are in
+			// force and not what this node was started with.
+			pairs = slices.Concat(settings.OfUsers(acl.Stored{}), settings.Defaults(settings.CatalogOnly), pairs)
 			if err := g.Server.Config.Adopt(pairs); err != nil {
 				g.log.Warn("the cluster has settings that this node does not take", "error", err)
 			}

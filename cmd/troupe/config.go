@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,16 +32,10 @@ var unsafeToIgnore = map[string]string{
 	"sentinel":       "nodes need no Sentinel, and answer its clients themselves: give the file of a redis-server",
 }
 
-// ofOtherVersions has harmless directives from the usual files of Redis before and after 7.0.
-var ofOtherVersions = []string{
-	"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands",
-	"locale-collate", "set-max-listpack-entries", "set-max-listpack-value",
-}
-
 // manyWords has the directives that take several arguments, besides those that are lists.
 var manyWords = []string{
 	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof", "save",
-	"shutdown-on-sigint", "shutdown-on-sigterm",
+	"rdma-bind", "shutdown-on-sigint", "shutdown-on-sigterm",
 }
 
 // secrets are the flags whose value can be in a file of its own, which the flag NAME-file names.
@@ -47,7 +43,7 @@ var secrets = []string{"requirepass", "masterauth", "gossip-key", "alert-webhook
 
 // addOtherSettings adds a hidden flag for each setting that has none yet, and the flags for secrets.
 func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
-	names := map[string]string{"loglevel": "log-level"}
+	names := maps.Clone(directiveAliases)
 	for _, s := range settings.All() {
 		if s.Alias != "" {
 			names[s.Alias] = s.Name
@@ -61,6 +57,7 @@ func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
 			f.VarPF(settingFlag{cfg, s.Name}, s.Name, "", "`value`").Hidden = true
 		}
 	}
+	addForeignFlags(f)
 	for _, name := range secrets {
 		f.String(name+"-file", "", "`file` that has the value of --"+name)
 		under(f, "Secrets", name+"-file")
@@ -77,16 +74,18 @@ func atMostAFile(cmd *cobra.Command, args []string) error {
 	return cobra.NoArgs(cmd, args)
 }
 
-// readConfig gives flags that have no value yet those of a file. It returns a line for each directive that is passed over.
+// readConfig gives flags that have no value yet those of a file. It returns a message for each value that it replaces.
 func readConfig(flags *pflag.FlagSet, cfg *gateway.Config, path string) (notes []string, err error) {
 	directives, err := conf.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range directives {
-		if slices.Contains(ofOtherVersions, d.Name) {
-			notes = append(notes, d.Where()+": "+d.Name+" has no effect: it is of another version of Redis")
-		} else if err := setDirective(flags, &d); err != nil {
+		if closest := foreignValues[cmp.Or(directiveAliases[d.Name], d.Name)][strings.ToLower(d.Value())]; closest != "" {
+			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %s", d.Where(), d.Name, d.Value(), closest))
+			d.Args = []string{closest}
+		}
+		if err := setDirective(flags, &d); err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", d.Where(), terminal.Quote(d.Name), err) // its value may be a secret
 		}
 	}
@@ -173,7 +172,7 @@ func withoutEffect(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
 			delete(cfg.Settings, s.Name)
 		}
 	}
-	return notes
+	return append(notes, ineffectiveFlags(flags)...)
 }
 
 // overruled returns a line for each setting that was given and for which the cluster has another value.
@@ -182,6 +181,9 @@ func overruled(flags *pflag.FlagSet, g *gateway.Gateway) (notes []string) {
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "copies" { // the node tells of that one itself
 			notes = append(notes, origin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")
 		}
+	}
+	if f, shards := flags.Lookup("shards"), len(g.Node.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {
+		notes = append(notes, fmt.Sprintf("%s has no effect: the cluster was created with %d shards", origin(f), shards))
 	}
 	return notes
 }

@@ -73,7 +73,8 @@ func (c clientTLS) config() (*tls.Config, error) {
 		return nil, nil
 	}
 	if c.dir != "" {
-		c.ca, c.cert, c.key = filepath.Join(c.dir, caFile), filepath.Join(c.dir, certFile), filepath.Join(c.dir, keyFile)
+		c.ca = cmp.Or(c.ca, filepath.Join(c.dir, caFile))
+		c.cert, c.key = cmp.Or(c.cert, filepath.Join(c.dir, certFile)), cmp.Or(c.key, filepath.Join(c.dir, keyFile))
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.ca != "" {

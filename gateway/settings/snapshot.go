@@ -18,6 +18,9 @@ type Snapshot struct {
 	Saving *Saving
 	TLS    certs.Options
 	Users  acl.Stored // the Machine makes Limits.Users of it
+	// Ineffective lists the settings that have just changed although nothing obeys them. CONFIG SET accepts them for
+	// the sake of existing tools, and its reply cannot carry a warning, so the node logs one.
+	Ineffective []Description
 }
 
 func (s *Store) snapshot() *Snapshot {

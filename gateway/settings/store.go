@@ -139,9 +139,21 @@ func (s *Store) Set(pairs [][]byte) reply.Error {
 	if err != "" {
 		return err
 	}
-	s.values = values
-	s.machine.Apply(s.snapshot())
+	s.apply(values)
 	return ""
+}
+
+// apply replaces the current values and passes them to the node.
+func (s *Store) apply(values map[*parameter]value) {
+	previous := s.values
+	s.values = values
+	snapshot := s.snapshot()
+	for i := range table {
+		if p := &table[i]; p.kept != "" && values[p] != previous[p] {
+			snapshot.Ineffective = append(snapshot.Ineffective, Description{Name: p.name, NoEffect: p.kept})
+		}
+	}
+	s.machine.Apply(snapshot)
 }
 
 // Split implements session.Config.
@@ -194,8 +206,7 @@ func (s *Store) adopt(pairs []string) error {
 		foreign = append(foreign, fmt.Errorf("maxclients: this node can take %d, as its `ulimit -n` is low", s.machine.Clients(n)))
 	}
 	if !maps.Equal(values, s.values) {
-		s.values = values
-		s.machine.Apply(s.snapshot())
+		s.apply(values)
 	}
 	return errors.Join(foreign...)
 }

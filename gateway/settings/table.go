@@ -55,6 +55,20 @@ const (
 	LastSave   = "last-save" // as Saved.String writes it
 )
 
+// CatalogOnly names the settings that only the catalog obeys. A value given at start-up has an effect only on the node
+// that bootstraps the cluster.
+var CatalogOnly = []string{"replace-after", "rebalance-min-ops"}
+
+// Defaults returns pairs of name and default value for the named settings.
+func Defaults(names []string) (pairs []string) {
+	for i := range table {
+		if p := &table[i]; slices.Contains(names, p.name) {
+			pairs = append(pairs, p.name, p.start)
+		}
+	}
+	return pairs
+}
+
 var (
 	anyInt   = integer{min: 0, max: math.MaxInt32}
 	anyPort  = integer{min: 0, max: 65535}

@@ -1,0 +1,120 @@
+package robustness
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+)
+
+var newerServers = map[string]func(testing.TB, ...string) *target.Server{
+	"Redis 8.8":  target.StartRedis8,
+	"Valkey 9.1": target.StartValkey,
+}
+
+// toOurNames converts the name of a directive to the name under which a node shows or reports it.
+var toOurNames = strings.NewReplacer(
+	"primary", "master", "slave-lazy", "replica-lazy", "aof-rewrite-cpu", "aof_rewrite_cpu", "-cpulist", "_cpulist",
+	"commandlog-execution-", "slowlog-log-", "commandlog-slow-execution-", "slowlog-", "availability-zone", "zone")
+
+// TestEveryDirectiveOfNewerServers writes every setting of a live server to a file. A node must start from that file,
+// and each directive must be in force or be named in the node's output.
+func TestEveryDirectiveOfNewerServers(t *testing.T) {
+	t.Parallel()
+	// These describe the server's own process, or have no value that a file could hold.
+	omitted := []string{"port", "dir", "bind", "replicaof", "slaveof", "rdma-bind", "loglevel", "io-threads"}
+	for name, start := range newerServers {
+		t.Run(name, func(t *testing.T) {
+			theirs := settingsOf(t, dial(t, start(t).Addr))
+			var text strings.Builder
+			for name, value := range theirs {
+				if !strings.Contains(value, " ") || name == "proc-title-template" {
+					value = strconv.Quote(value)
+				}
+				if !slices.Contains(omitted, name) {
+					fmt.Fprintln(&text, name, value)
+				}
+			}
+			path := putFile(t, t.TempDir(), "server.conf", text.String())
+			p := launch(t, asFileSays, path, "--port", "0")
+			ours := settingsOf(t, dial(t, p.addr(t)))
+			for name, value := range theirs {
+				ourName := toOurNames.Replace(name)
+				ourValue, known := ours[ourName]
+				reported := strings.Contains(p.stdout.String(), ": "+ourName+" ")
+				if !(known && ourValue == value) && !reported && !slices.Contains(omitted, name) {
+					t.Errorf("%s %q is neither in force nor reported; the node has %q", name, value, ourValue)
+				}
+			}
+		})
+	}
+}
+
+// TestStockConfigOfRedis8 starts a node from the redis.conf that is installed with Redis 8.8.
+func TestStockConfigOfRedis8(t *testing.T) {
+	t.Parallel()
+	target.StartRedis8(t).Kill() // This skips the test if the server is not installed.
+	path := filepath.Join(filepath.Dir(os.Getenv(target.Redis8Env)), "..", "etc", "redis.conf")
+	dir := t.TempDir()
+	p := launch(t, asFileSays, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "", "--daemonize", "no")
+	if p.addr(t); !strings.Contains(p.stdout.String(), "array-slice-size has no effect") {
+		t.Errorf("the node does not report array-slice-size:\n%s", p.stdout.String())
+	}
+}
+
+// TestACLFileOfNewerServers loads the users of a live server, who have rules for commands that Troupe lacks.
+func TestACLFileOfNewerServers(t *testing.T) {
+	t.Parallel()
+	for name, start := range newerServers {
+		t.Run(name, func(t *testing.T) {
+			path := putFile(t, t.TempDir(), "users.acl", "")
+			source := dial(t, start(t, "--aclfile", path).Addr)
+			do(t, source, "ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all", "-hexpire", "-del", "(~other +get +httl)")
+			all, err := source.Do(limit, "COMMAND", "LIST")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, command := range all.Elems {
+				do(t, source, "ACL", "SETUSER", "everything", "+"+string(command.Text))
+			}
+			do(t, source, "ACL", "SAVE")
+
+			p := launch(t, nil, "--port", "0", "--aclfile", path)
+			c := dial(t, p.addr(t))
+			for _, step := range [][2]string{
+				{"AUTH app pw", "+OK"}, {"SET app:1 v", "+OK"}, {"DEL app:1", "NOPERM"},
+				{"EXISTS other", "NOPERM"}, {"SET other v", "NOPERM"},
+			} {
+				if got := do(t, c, strings.Fields(step[0])...); !strings.Contains(got, step[1]) {
+					t.Errorf("%s: got %s, want %s", step[0], got, step[1])
+				}
+			}
+			if got := do(t, c, "GET", "other"); strings.Contains(got, "NOPERM") {
+				t.Errorf("the selector was lost: %s", got)
+			}
+			eventually(t, "the warning", func() bool { return strings.Contains(p.stderr.String(), "app -hexpire") })
+		})
+	}
+}
+
+// TestUnsafeRulesStopTheStart checks that nothing is skipped that would leave a client with more access than intended.
+func TestUnsafeRulesStopTheStart(t *testing.T) {
+	t.Parallel()
+	for line, says := range map[string]string{
+		"user app on +@all db=1,2":   "some databases is not supported",
+		"user app on +@all resetdbs": "some databases is not supported",
+		"user app on +@all -flushal": "Unknown command",
+		"tls-auth-clients-user CN":   "only off is supported",
+		"unixsocketgroup web":        "the socket belongs to",
+	} {
+		p := launch(t, nil, putFile(t, t.TempDir(), "a.conf", "port 0\n"+line))
+		if code := p.exitCode(t); code != 1 || !strings.Contains(p.stderr.String(), says) {
+			t.Errorf("%s: exit code %d, %s", line, code, p.stderr.String())
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// This file lets a node start from the configuration of a Redis or Valkey other than Redis 7.0. Every directive of
+// Redis 2.8 to 8.8 and of Valkey 8 and 9 is either in force, reported as having no effect, or refused because ignoring
+// it would be unsafe. The names were taken from CONFIG GET on those servers.
+
+// directiveAliases maps other names of a directive to the name of our flag.
+var directiveAliases = map[string]string{
+	"loglevel":                          "log-level",
+	"availability-zone":                 "zone",
+	"primaryauth":                       "masterauth",
+	"primaryuser":                       "masteruser",
+	"commandlog-execution-slower-than":  "slowlog-log-slower-than",
+	"commandlog-slow-execution-max-len": "slowlog-max-len",
+	"server-cpulist":                    "server_cpulist",
+	"bio-cpulist":                       "bio_cpulist",
+	"aof-rewrite-cpulist":               "aof_rewrite_cpulist",
+	"bgsave-cpulist":                    "bgsave_cpulist",
+}
+
+// foreignDirectives lists the directives of other versions that Troupe does not implement, grouped by the reason that
+// is reported to the operator.
+var foreignDirectives = []struct {
+	reason string
+	names  []string
+	// safeValue, if set, is the only value that can be ignored. Any other value stops the node from starting.
+	safeValue string
+}{
+	{reason: "it was removed before Redis 7.0", names: []string{
+		"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands", "gopher-enabled",
+	}},
+	{reason: "sets of strings are always stored in hash tables", names: []string{
+		"set-max-listpack-entries", "set-max-listpack-value",
+	}},
+	{reason: "strings are always compared byte by byte", names: []string{"locale-collate"}},
+	{reason: "Troupe does not support this Redis 8 feature", names: []string{
+		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin", "stream-idmp-duration", "stream-idmp-maxsize",
+		"vset-force-single-threaded-execution", "key-memory-histograms", "lua-enable-deprecated-api",
+		"lazyexpire-nested-arbitrary-keys",
+	}},
+	{reason: "the log may name keys and users whatever this says", names: []string{
+		"hide-user-data-from-log",
+	}},
+	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
+	{reason: "only slow commands are logged, and their arguments are shortened as in Redis 7.0", names: []string{
+		"commandlog-large-reply-max-len", "commandlog-large-request-max-len", "commandlog-reply-larger-than",
+		"commandlog-request-larger-than", "slowlog-entry-max-argc", "slowlog-entry-max-string-len",
+	}},
+	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{
+		"active-defrag-cycle-us", "aof-load-corrupt-tail-max-size", "events-per-io-thread", "hash-seed", "lookahead",
+		"max-new-connections-per-cycle", "max-new-tls-connections-per-cycle", "min-io-threads-avoid-copy-reply",
+		"min-string-size-avoid-copy-reply", "min-string-size-avoid-copy-reply-threaded", "prefetch-batch-max-size",
+		"rdb-version-check", "debug-context", "enable-debug-assert",
+	}},
+	{reason: "Troupe always identifies itself as Redis", names: []string{"extended-redis-compatibility"}},
+	{reason: "Troupe replicates between its nodes with its own protocol", names: []string{
+		"dual-channel-replication-enabled", "repl-rdb-channel", "replica-full-sync-buffer-limit",
+	}},
+	{reason: "Troupe manages membership, failover and slot migration with its own protocol", names: []string{
+		"cluster-announce-human-nodename", "cluster-blacklist-ttl", "cluster-compatibility-sample-ratio",
+		"cluster-config-save-behavior", "cluster-manual-failover-timeout", "cluster-ping-interval",
+		"cluster-slot-migration-handoff-max-lag-bytes", "cluster-slot-migration-log-max-len",
+		"cluster-slot-migration-max-archived-tasks", "cluster-slot-migration-sync-buffer-drain-timeout",
+		"cluster-slot-migration-write-pause-timeout", "cluster-slot-stats-enabled",
+		"slot-migration-max-failover-repl-bytes",
+	}},
+	{reason: "there are always 16 databases", names: []string{"cluster-databases"}},
+	{reason: "use cluster-announce-ip and cluster-announce-port to set the address that clients see", names: []string{
+		"cluster-announce-client-ipv4", "cluster-announce-client-ipv6", "cluster-announce-client-port",
+		"cluster-announce-client-tls-port",
+	}},
+	{reason: "Troupe does not support RDMA or Multipath TCP", names: []string{
+		"mptcp", "repl-mptcp", "rdma-bind", "rdma-completion-vector", "rdma-port", "rdma-rx-size",
+	}},
+	{reason: "certificate files are reloaded whenever they change", names: []string{"tls-auto-reload-interval"}},
+
+	{reason: "clients cannot log in with a certificate and must use AUTH", safeValue: "off", names: []string{
+		"tls-auth-clients-user",
+	}},
+	{reason: "Troupe has no import mode; use `troupe import` instead", safeValue: "no", names: []string{"import-mode"}},
+	{reason: "clients use RESP2 until they send HELLO", safeValue: "2", names: []string{"client-default-resp"}},
+	{reason: "the socket belongs to the group that the node runs as", safeValue: `""`, names: []string{
+		"unixsocketgroup",
+	}},
+}
+
+// foreignValues maps values that only newer servers accept for a directive to the closest value that Troupe accepts.
+var foreignValues = map[string]map[string]string{
+	"log-level":          {"nothing": "warning"},
+	"log-format":         {"legacy": "text", "logfmt": "text"},
+	"repl-diskless-load": {"flush-before-load": "disabled", "flushdb": "disabled"},
+}
+
+// foreignFlag is the value of a flag in foreignDirectives.
+type foreignFlag struct {
+	reason, safeValue string
+}
+
+func (foreignFlag) String() string { return "" }
+func (foreignFlag) Type() string   { return "string" }
+
+func (f foreignFlag) Set(value string) error {
+	if f.safeValue == "" || strings.EqualFold(value, strings.Trim(f.safeValue, `"`)) {
+		return nil
+	}
+	return errors.New("only " + f.safeValue + " is supported: " + f.reason)
+}
+
+// addForeignFlags adds a hidden flag for each of foreignDirectives.
+func addForeignFlags(f *pflag.FlagSet) {
+	for _, group := range foreignDirectives {
+		for _, name := range group.names {
+			f.VarPF(foreignFlag{group.reason, group.safeValue}, name, "", "`value`").Hidden = true
+		}
+	}
+}
+
+// conditionalFlags lists the flags that have an effect only in combination with other settings.
+var conditionalFlags = []struct {
+	names  []string
+	reason string
+	// applies reports whether the flags have an effect. It is given a function that returns the value of a flag.
+	applies func(value func(name string) string) bool
+}{
+	{
+		names: []string{
+			"cluster", "name", "zone", "advertise", "gossip-port", "actor-port", "stream-port", "tls-cert", "tls-key",
+			"tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops",
+		},
+		reason:  "the node is isolated, so it is not part of a cluster",
+		applies: func(value func(string) string) bool { return value("isolated") != "true" },
+	},
+	{
+		names:   []string{"unixsocketperm"},
+		reason:  "unixsocket is not set",
+		applies: func(value func(string) string) bool { return value("unixsocket") != "" },
+	},
+	{
+		names:   []string{"syslog-ident", "syslog-facility"},
+		reason:  "syslog-enabled is not set",
+		applies: func(value func(string) string) bool { return strings.EqualFold(value("syslog-enabled"), "yes") },
+	},
+	{
+		names:  []string{"tls-cert-file", "tls-key-file", "tls-auth-clients"},
+		reason: "TLS is off, because none of tls-port, tls-dir, tls-cluster and tls-replication is set",
+		applies: func(value func(string) string) bool {
+			return value("tls-dir") != "" || value("tls-port") != "" && value("tls-port") != "0" ||
+				strings.EqualFold(value("tls-cluster"), "yes") || strings.EqualFold(value("tls-replication"), "yes")
+		},
+	},
+}
+
+// ineffectiveFlags returns a message for each foreign or conditional flag that was given and has no effect.
+func ineffectiveFlags(flags *pflag.FlagSet) (notes []string) {
+	report := func(names []string, reason string) {
+		for _, name := range names {
+			if f := flags.Lookup(name); f.Changed {
+				notes = append(notes, fmt.Sprintf("%s has no effect: %s", origin(f), reason))
+			}
+		}
+	}
+	for _, group := range foreignDirectives {
+		report(group.names, group.reason)
+	}
+	value := func(name string) string { return flags.Lookup(name).Value.String() }
+	for _, group := range conditionalFlags {
+		if !group.applies(value) {
+			report(group.names, group.reason)
+		}
+	}
+	return notes
+}

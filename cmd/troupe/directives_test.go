@@ -1,0 +1,48 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestRemoteLocationsAreRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"backup s3://bucket/prefix", "backup admin@host:/backups", "backup -", "restore gs://bucket",
+		"cert --out s3://bucket", "repair --dir s3://bucket", "node --dir s3://bucket",
+	} {
+		if _, err := command(t.Context(), strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "not a local path") {
+			t.Errorf("troupe %s: %v", line, err)
+		}
+	}
+	if entries, err := os.ReadDir("."); err != nil || len(entries) > 0 {
+		t.Errorf("the commands created %v (%v)", entries, err)
+	}
+}
+
+func TestIneffectiveOptionsAreReported(t *testing.T) {
+	port := portsInARow(t, 1)
+	out, _ := background(t, "--isolated --console-port 0 --port %d --zone a --unixsocketperm 700 --tls-auth-clients no --lookahead 4", port)
+	out.await(t, "Connect:")
+	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
+		out.await(t, "--"+name+" has no effect")
+	}
+	answers(t, remote{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
+	out.await(t, "list-compress-depth")
+}
+
+// TestBootstrapOptions checks the options that only the first node of a cluster can put into force.
+func TestBootstrapOptions(t *testing.T) {
+	ports := somePorts(t, 4)
+	const node = "--cluster bootstrap-options --console-port 0 --port %d --gossip-port %d --join 127.0.0.1:%d "
+	first, _ := background(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2], ports[2])
+	first.await(t, "Connect:")
+	second, _ := background(t, node+"--rebalance-min-ops 8 --replace-after 9 --shards 4", ports[1], ports[3], ports[2])
+	for _, name := range []string{"rebalance-min-ops", "replace-after", "shards"} {
+		second.await(t, "--"+name+" has no effect")
+	}
+	if strings.Contains(first.String(), "has no effect") {
+		t.Errorf("the first node reports an option as ineffective:\n%s", first)
+	}
+}
