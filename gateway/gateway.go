@@ -23,6 +23,7 @@ import (
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -141,19 +142,20 @@ type Gateway struct {
 	Node   *coordinator.Node
 	Server *session.Server
 
-	sagas    *coordinator.Coordinators
-	streams  *peer.Net
-	hub      *pubsub.Hub
-	driver   netloop.Driver
-	movers   *movers
-	member   *member // nil: it is in no cluster
-	keeper   *keeper
-	at       listeners
-	log      *slog.Logger
-	ticks    ticks
-	console  *console.Console // nil: there is none
-	shutdown *shutdown
-	storage  storage
+	sagas     *coordinator.Coordinators
+	streams   *peer.Net
+	hub       *pubsub.Hub
+	driver    netloop.Driver
+	movers    *movers
+	member    *member // nil: it is in no cluster
+	keeper    *keeper
+	snapshots *snapshot.Service
+	at        listeners
+	log       *slog.Logger
+	ticks     ticks
+	console   *console.Console // nil: there is none
+	shutdown  *shutdown
+	storage   storage
 }
 
 // ticks is the goroutine that sends beats, and what these have told other nodes.
@@ -236,7 +238,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return err
 	}
 	o := coordinator.Options{
-		Seed: rand.Uint64(), Locals: localRows(locals), Programs: slices.Concat(conn.Programs, export.Programs, importer.Programs),
+		Seed: rand.Uint64(), Locals: localRows(locals), Programs: slices.Concat(conn.Programs, snapshot.Programs, importer.Programs),
 		Effects: g.hub, Config: engine.DefaultConfig(), Logger: cfg.Logger,
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
@@ -264,6 +266,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	node.Env.Pulse.Fenced = g.Server.Fenced
 	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg, tracking.Riders{Tracker: copies})
+	g.snapshots = snapshot.New(g.Server, conn.RedisVersion)
 	g.storage.links = openLinks(g)
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
@@ -414,6 +417,9 @@ func (g *Gateway) end() {
 	g.storage.links.stop()
 	g.storage.stop()
 	g.keeper.cancel()
+	if g.snapshots != nil {
+		g.snapshots.Stop()
+	}
 	if g.Node != nil {
 		g.Node.Env.Running.End()
 	}

@@ -43,11 +43,13 @@ const dumpName = "dump.rdb"
 // keeper keeps the keys of the cluster in a file. It implements session.Saves.
 type keeper struct {
 	saves
-	replicas
+	g      *Gateway
+	ctx    context.Context // ends with the node
+	cancel context.CancelFunc
+	done   sync.WaitGroup // goroutines that stop waits for
 
 	one  sync.Mutex // held while the file is written
 	file *dump.File // nil: there is none
-	keys int        // that were written last
 	// read is for the shards of a cluster that this node founds.
 	read            *dump.Content
 	functions       *script.Functions               // of it
@@ -58,9 +60,8 @@ type keeper struct {
 }
 
 func newKeeper(g *Gateway, cfg Config) *keeper {
-	k := &keeper{}
-	k.g = g
-	k.replicas.ctx, k.cancel = context.WithCancel(context.Background())
+	k := &keeper{g: g}
+	k.ctx, k.cancel = context.WithCancel(context.Background())
 	if cfg.Dump.Dir != "" {
 		k.file = dump.NewFile(cfg.Dump.Dir, cfg.Dump.Name)
 	}
@@ -130,7 +131,7 @@ func (k *keeper) start(ctx context.Context) {
 // stop ends what is under way. No other node can ask any more.
 func (k *keeper) stop() {
 	k.cancel()
-	k.replicas.done.Wait()
+	k.done.Wait()
 	k.one.Lock() // a file that nobody waits for any more is removed
 	defer k.one.Unlock()
 }
@@ -168,18 +169,9 @@ func (k *keeper) last(ctx context.Context) (err error) {
 	if !whole && empty(shards) {
 		return nil // another node has ended at the same time, and has saved all keys
 	}
-	err = k.write(ctx, whole, func(w *dump.Writer) error {
-		w.Rest = k.progress(w)
-		for _, h := range shards {
-			var err error
-			if h.Call(func(e *engine.Engine) { err = w.Add(ctx, e.KS) }); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	keys, err := k.write(ctx, k.g.snapshots.Sealed(shards), whole, k.progress())
 	if err == nil {
-		k.g.shutdown.tell("Saved %s to %s.", count(int64(k.keys), "key"), filepath.Base(k.file.Path()))
+		k.g.shutdown.tell("Saved %s to %s.", count(int64(keys), "key"), filepath.Base(k.file.Path()))
 	}
 	return err
 }
@@ -212,12 +204,12 @@ func empty(shards []*shard.Handle) bool {
 }
 
 // progress returns what tells a person once a second how many keys are written.
-func (k *keeper) progress(w *dump.Writer) func() {
+func (k *keeper) progress() func(keys int) {
 	said, all := time.Now(), k.g.keys()
-	return func() {
+	return func(keys int) {
 		if time.Since(said) >= time.Second {
 			said = time.Now()
-			k.g.shutdown.tell("Saving %s: %d %% done.", count(all, "key"), 100*int64(w.Keys())/max(all, 1))
+			k.g.shutdown.tell("Saving %s: %d %% done.", count(all, "key"), 100*int64(keys)/max(all, 1))
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/troupedb/troupe/gateway/conn"
 	"github.com/troupedb/troupe/gateway/export"
 	"github.com/troupedb/troupe/gateway/importer"
 	"github.com/troupedb/troupe/gateway/netloop"
@@ -20,9 +19,8 @@ type links struct {
 // openLinks makes them, before the streams to other nodes open.
 func openLinks(g *Gateway) links {
 	log := cmp.Or(g.log, slog.Default())
-	out := export.New(g.Server, log, conn.RedisVersion)
-	return links{out, importer.New(importer.Node{
-		Server: g.Server, Exporter: out, Log: log,
+	return links{export.New(g.Server, log, g.snapshots), importer.New(importer.Node{
+		Server: g.Server, Snapshots: g.snapshots, Log: log,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
 	})}
 }

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/conn"
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 // saves saves the keys of the cluster while it serves: SAVE, BGSAVE, and save points.
@@ -47,11 +47,11 @@ func (k *keeper) Begin(done func(error)) bool {
 	if k.running != nil {
 		return false
 	}
-	ctx, cancel := context.WithCancel(k.replicas.ctx)
+	ctx, cancel := context.WithCancel(k.ctx)
 	s := &saving{began: time.Now(), cancel: cancel, over: make(chan struct{})}
 	k.running = s
 	k.written.Store(0)
-	k.replicas.done.Go(func() {
+	k.done.Go(func() {
 		changes, err := k.save(ctx)
 		k.ended(ctx, s, changes, err)
 		done(err)
@@ -69,7 +69,7 @@ func (k *keeper) ended(ctx context.Context, s *saving, changes uint64, err error
 	}
 	switch {
 	case ctx.Err() != nil: // somebody did not want it any more
-	case errors.As(err, new(shardError)): // that is no reason to refuse writes to the others
+	case errors.As(err, new(snapshot.UnavailableError)): // that is no reason to refuse writes to the others
 	default:
 		k.publish(ctx, last)
 	}
@@ -90,76 +90,69 @@ func (k *keeper) now(ctx context.Context) error {
 	defer context.AfterFunc(ctx, k.stopSaving)()
 	ended := make(chan error, 1)
 	for !k.Begin(func(err error) { ended <- err }) { // the one under way began too early
+		running := k.runningSave()
+		if running == nil {
+			continue
+		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(copyAgain):
+		case <-running.over:
 		}
 	}
 	return <-ended
 }
 
+// runningSave returns the save in progress, or nil.
+func (k *keeper) runningSave() *saving {
+	k.saves.mu.Lock()
+	defer k.saves.mu.Unlock()
+	return k.running
+}
+
 // stopSaving ends a save that is under way.
 func (k *keeper) stopSaving() {
-	k.saves.mu.Lock()
-	s := k.running
-	k.saves.mu.Unlock()
-	if s != nil {
+	if s := k.runningSave(); s != nil {
 		s.cancel()
 		<-s.over
 	}
 }
 
-// save writes all keys of the cluster, each shard as it is at one moment, and returns how many changes there were by then.
+// save takes a snapshot of the cluster and writes it to the file. It returns the change counter of the snapshot.
 func (k *keeper) save(ctx context.Context) (changes uint64, err error) {
-	shards := len(k.g.Node.Env.Shards)
 	if n := k.missing(); n > 0 {
-		return 0, shardError{fmt.Errorf("%s not served", isOrAre(int64(n), "shard"))}
+		return 0, snapshot.UnavailableError{Cause: fmt.Errorf("%s not served", isOrAre(int64(n), "shard"))}
 	}
-	return changes, k.write(ctx, true, func(w *dump.Writer) error {
-		pace := dump.Pace{Load: Load(k.g)}
-		w.Rest = func() {
-			k.written.Store(int64(w.Keys()))
-			pace.Rest()
-		}
-		for i := range shards {
-			r, err := k.copy(ctx, i)
-			if err != nil {
-				return err
-			}
-			err = w.Add(ctx, r.KS)
-			changes += r.Changes
-			if r.Close(); err != nil {
-				return err
-			}
-		}
-		return nil
+	snap, err := k.g.snapshots.Take(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close()
+	pace := dump.Pace{Load: Load(k.g)}
+	_, err = k.write(ctx, snap, true, func(keys int) {
+		k.written.Store(int64(keys))
+		pace.Rest()
 	})
+	return snap.Changes, err
 }
 
-// write replaces the file by the keys that add adds. If these are not the whole cluster's, they go to another one.
-func (k *keeper) write(ctx context.Context, whole bool, add func(*dump.Writer) error) error {
+// write replaces the file with a snapshot, and returns the number of keys written. A snapshot that does not cover the
+// whole cluster is written under another name.
+func (k *keeper) write(ctx context.Context, snap *snapshot.Snapshot, whole bool, progress func(int)) (keys int, err error) {
 	if k.file == nil {
-		return errNoFolder
+		return 0, errNoFolder
 	}
 	k.one.Lock()
 	defer k.one.Unlock()
-	set := k.settings.Load()
-	if k.file.Know(set.Known...); !whole {
+	if k.file.Know(k.settings.Load().Known...); !whole {
 		k.file.Forget()
 	}
-	functions := k.g.Node.Env.Scripts.Functions()
-	foreign, err := k.file.Write(ctx, func(out io.Writer) error {
-		w := dump.NewWriter(out, conn.RedisVersion, set.Compress)
-		w.Libraries(functions.Codes())
-		if err := add(w); err != nil {
-			return err
-		}
-		k.keys = w.Keys()
-		return w.Close()
+	foreign, err := k.file.Write(ctx, func(out io.Writer) (err error) {
+		keys, err = snap.WriteRDB(ctx, out, snapshot.WriteOptions{Progress: progress})
+		return err
 	})
 	if err == nil {
-		k.savedFunctions.Store(functions.Version)
+		k.savedFunctions.Store(snap.LibrariesVersion)
 	}
 	switch name := filepath.Base(k.file.Path()); {
 	case foreign != "" && whole:
@@ -167,7 +160,7 @@ func (k *keeper) write(ctx context.Context, whole bool, add func(*dump.Writer) e
 	case foreign != "":
 		k.g.shutdown.tell("%s stays as it is, as the cluster has lost shards since: what is left is in %s.", foreign, name)
 	}
-	return err
+	return keys, err
 }
 
 // Path returns where the file is, "" if there is none.

@@ -8,39 +8,34 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
-// Exporter serves the replicas of a node, and is the node's part in those of other nodes.
+// Exporter serves the downstream Redis servers that are connected to this node.
 type Exporter struct {
-	srv     *session.Server
-	log     *slog.Logger
-	version string // of Redis, for RDB files
-	feed    feed.Feed
-	ctx     context.Context // ends with the node
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	srv       *session.Server
+	log       *slog.Logger
+	snapshots *snapshot.Service
+	ctx       context.Context // ends with the node
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
 
 	mu       sync.Mutex
-	sources  map[string]*source  // by the names of their snapshots
 	streams  map[string]*stream  // by replication ID
 	replicas map[uint64]*replica // by the IDs of their sessions
 	counts   session.SyncCounts
 }
 
-// New returns the Exporter of a server whose streams to other nodes are not open yet. Stop must follow.
-func New(srv *session.Server, log *slog.Logger, redisVersion string) *Exporter {
+// New returns the Exporter of a server. Stop must follow.
+func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
 	x := &Exporter{
-		srv: srv, log: log, version: redisVersion,
-		sources: map[string]*source{}, streams: map[string]*stream{}, replicas: map[uint64]*replica{},
+		srv: srv, log: log, snapshots: snapshots,
+		streams: map[string]*stream{}, replicas: map[uint64]*replica{},
 	}
-	x.feed.Now = func() int64 { return time.Now().UnixNano() }
 	x.ctx, x.cancel = context.WithCancel(context.Background())
-	srv.Streams.Listen(topic, x.hear)
-	srv.Replicas, srv.Feed = x, &x.feed
+	srv.Replicas = x
 	return x
 }
 
@@ -106,5 +101,3 @@ func (x *Exporter) Acknowledged() (count func() int) {
 func newID() string {
 	return fmt.Sprintf("%016x%016x%08x", rand.Uint64(), rand.Uint64(), rand.Uint32())
 }
-
-const idLength = 40

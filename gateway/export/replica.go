@@ -16,7 +16,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 const (
@@ -27,9 +27,6 @@ const (
 	fullSocket = time.Millisecond
 	// keepAlive is how often a replica hears a newline while its snapshot is made.
 	keepAlive = time.Second
-	// snapshotTries is how often a snapshot is begun, as shards may move meanwhile, and snapshotAgain the pause in between.
-	snapshotTries = 8
-	snapshotAgain = 500 * time.Millisecond
 )
 
 // The states of a replica, as INFO names them.
@@ -157,59 +154,36 @@ func (r *replica) await(result <-chan error) error {
 	}
 }
 
-func (r *replica) writeSnapshot(file io.Writer) error {
-	srv := r.x.srv
-	w := dump.NewWriter(file, r.x.version, srv.Config.Value("rdbcompression") == "yes")
-	if r.link.NoKeys && r.stream == nil {
-		w.Libraries(srv.Env.Scripts.Functions().Codes())
-		return w.Close()
+// writeSnapshot takes a snapshot and writes it to file. If the replica wants the changes after it, it starts the stream.
+func (r *replica) writeSnapshot(file io.Writer) (err error) {
+	var snap *snapshot.Snapshot
+	var from *snapshot.Sources
+	switch {
+	case r.stream != nil:
+		snap, from, err = r.x.snapshots.TakeAndFollow(r.ctx)
+	case r.link.NoKeys:
+		snap = r.x.snapshots.Sealed(nil)
+	default:
+		snap, err = r.x.snapshots.Take(r.ctx)
 	}
-	keys, from, err := r.snapshot()
 	if err != nil {
 		return err
 	}
-	defer keys.Close()
-	functions := srv.Env.Scripts.Functions()
-	if w.Libraries(functions.Codes()); r.stream == nil {
-		from.end()
-	} else {
-		r.x.spawn(func() { r.x.run(r.stream, from, functions.Version) })
+	defer snap.Close()
+	if from != nil {
+		r.x.spawn(func() { r.x.run(r.stream, from, snap.LibrariesVersion) })
 	}
-	if r.link.NoKeys { // as redis-cli --replica asks: it wants only the changes from the snapshot's moment on
-		return w.Close()
-	}
-	for i := range srv.Env.Shards {
-		if err := keys.With(r.ctx, i, func(ks *keyspace.Keyspace) error { return w.Add(r.ctx, ks) }); err != nil {
-			return err
-		}
-	}
-	return w.Close()
-}
-
-func (r *replica) snapshot() (keys *dump.Spool, from *sources, err error) {
-	begin := askStream
-	if r.stream == nil {
-		begin = askSnapshot
-	}
-	for try := 1; ; try++ {
-		if keys, from, err = r.x.snapshot(r.ctx, begin, nil); err == nil || try == snapshotTries {
-			return keys, from, err
-		}
-		select {
-		case <-r.ctx.Done():
-			return nil, nil, context.Cause(r.ctx)
-		case <-time.After(snapshotAgain):
-		}
-	}
+	_, err = snap.WriteRDB(r.ctx, file, snapshot.WriteOptions{NoKeys: r.link.NoKeys})
+	return err
 }
 
 // run fills a stream until it ends. Meanwhile PSYNC finds it.
-func (x *Exporter) run(s *stream, from *sources, functions uint64) {
+func (x *Exporter) run(s *stream, from *snapshot.Sources, functions uint64) {
 	x.mu.Lock()
 	x.streams[s.id] = s
 	x.mu.Unlock()
-	s.cancel(s.pump(from, functions))
-	from.end()
+	s.cancel(s.pump(x.srv, from, functions))
+	from.Close()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.streams, s.id)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/rdb"
 )
@@ -54,12 +55,11 @@ type roundEnd struct {
 }
 
 // pump fills the stream until it ends. functions is the version of the libraries that the snapshot has.
-func (s *stream) pump(from *sources, functions uint64) error {
-	srv := from.x.srv
-	merger := feed.NewMerger(len(from.nodes), len(srv.Env.Shards))
+func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uint64) error {
+	merger := feed.NewMerger(from.Nodes(), len(srv.Env.Shards))
 	for pause, pinged := busyRound, time.Now(); ; time.Sleep(pause) {
 		s.rounds.Add(1)
-		feeds, err := from.ask(s.ctx, askFeed)
+		feeds, err := from.Feeds(s.ctx)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (s *stream) pump(from *sources, functions uint64) error {
 		if pause = min(2*pause, idleRound); slices.ContainsFunc(feeds, func(f []byte) bool { return len(f) > 0 }) {
 			pause = busyRound
 		}
-		if now := srv.Env.Scripts.Functions(); now.Version != functions {
+		if now := srv.Env.Scripts.Functions(); now.Version > functions {
 			functions = now.Version
 			more = feed.AppendCommand(more, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(now.Codes()), []byte("FLUSH"))
 		}

@@ -105,12 +105,14 @@ func (c *checking) snapshots() (ours *dump.Spool, libraries []string, err error)
 		}
 		return offset != limit
 	}
-	ours, err = c.job.Exporter.Snapshot(ctx, func() bool {
+	snap, err := c.job.Snapshots.TakeWhen(ctx, func() bool {
 		begin()
 		return !slices.ContainsFunc(c.links, elsewhere)
 	})
-	if libraries = c.job.Server.Env.Scripts.Functions().Codes(); err != nil {
+	if err != nil {
 		fail(err)
+	} else {
+		ours, libraries = snap.Keys, snap.Libraries
 	}
 	for _, l := range c.links {
 		l.limit.Store(noLimit)

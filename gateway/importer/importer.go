@@ -16,10 +16,10 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/export"
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 const (
@@ -31,9 +31,9 @@ const (
 
 // Node is what an Importer needs of its node.
 type Node struct {
-	Server   *session.Server
-	Exporter *export.Exporter
-	Log      *slog.Logger
+	Server    *session.Server
+	Snapshots *snapshot.Service
+	Log       *slog.Logger
 	// Connect returns a connection within the process, whose other end open opens.
 	Connect func(open netloop.Opener) (net.Conn, error)
 }

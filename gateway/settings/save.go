@@ -14,7 +14,6 @@ const DefaultSave = "3600 1 300 100 60 10000"
 // Saving is how the keys are saved in a file.
 type Saving struct {
 	Points     []SavePoint
-	Compress   bool // rdbcompression
 	StopWrites bool // stop-writes-on-bgsave-error
 	Log        LogSettings
 	Known      []string // see KnownDumps
@@ -50,7 +49,7 @@ func readSaved(text string) (s Saved) {
 func (s *Store) saving() *Saving {
 	points, _ := SavePoints(s.text("save"))
 	return &Saving{
-		Points: points, Compress: s.on("rdbcompression"), StopWrites: s.on("stop-writes-on-bgsave-error"),
+		Points: points, StopWrites: s.on("stop-writes-on-bgsave-error"),
 		Known: strings.Fields(s.text(KnownDumps)), Last: readSaved(s.text(LastSave)),
 		Log: LogSettings{
 			Sync: s.text("appendfsync"), Growth: s.number("auto-aof-rewrite-percentage"), Least: s.number("auto-aof-rewrite-min-size"),

@@ -1,4 +1,4 @@
-package export
+package snapshot
 
 import (
 	"cmp"
@@ -21,6 +21,7 @@ const (
 	askSnapshot request = iota // begin to walk over your shards
 	askStream                  // the same, and keep your feed from the moment on
 	askCopy                    // 1 if the walks have passed all keys, else 0; then their next operations, see appendOps
+	askMoment                  // the state at the moment besides the keys, see source.appendMoment
 	askFeed                    // the entries since the last time
 	askMore                    // the next piece of the last answer
 	askEnd
@@ -38,8 +39,8 @@ const maxPiece = 1 << 20
 var errQuestion = errors.New("malformed message about a snapshot")
 
 // hear answers a question of another node. It is called on an event loop.
-func (x *Exporter) hear(_ directory.Number, content []byte, answer func([]byte)) error {
-	if answer == nil || len(content) != 1+idLength {
+func (x *Service) hear(_ directory.Number, content []byte, answer func([]byte)) error {
+	if answer == nil || len(content) != 1+nameLength {
 		return errQuestion
 	}
 	what, name := request(content[0]), string(content[1:])
@@ -52,7 +53,7 @@ func (x *Exporter) hear(_ directory.Number, content []byte, answer func([]byte))
 func failure(err error) []byte { return append([]byte{pieceFailed}, err.Error()...) }
 
 // answer returns the next piece for a question.
-func (x *Exporter) answer(what request, name string) []byte {
+func (x *Service) answer(what request, name string) []byte {
 	if what == askSnapshot || what == askStream {
 		if err := beginSource(x, name, what == askStream); err != nil {
 			return failure(err)
@@ -68,16 +69,16 @@ func (x *Exporter) answer(what request, name string) []byte {
 	return s.answer(what)
 }
 
-// sources are those of all nodes for one snapshot.
-type sources struct {
-	x     *Exporter
+// Sources are the parts that the nodes have in one snapshot, and in the change feeds that may follow it.
+type Sources struct {
+	x     *Service
 	name  string
 	where *directory.Directory // when they began
 	nodes []directory.Number
 }
 
 // ask asks all sources at the same time, and returns their answers.
-func (s *sources) ask(ctx context.Context, what request) ([][]byte, error) {
+func (s *Sources) ask(ctx context.Context, what request) ([][]byte, error) {
 	answers, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
@@ -91,7 +92,7 @@ func (s *sources) ask(ctx context.Context, what request) ([][]byte, error) {
 	return answers, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
 }
 
-func (s *sources) askOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
+func (s *Sources) askOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
 	for ; ; what = askMore {
 		var piece []byte
 		if node == s.where.Self {
@@ -114,7 +115,7 @@ func (s *sources) askOne(ctx context.Context, node directory.Number, what reques
 var errFenced = errors.New("this node has lost touch with the cluster")
 
 // moved returns an error if a shard may have another owner by now. Its former owner need not know of that.
-func (s *sources) moved() error {
+func (s *Sources) moved() error {
 	if s.x.srv.Fenced() {
 		return errFenced
 	}
@@ -128,5 +129,12 @@ func (s *sources) moved() error {
 	return nil
 }
 
-// end ends the sources. One that does not hear of it ends by itself.
-func (s *sources) end() { s.x.spawn(func() { _, _ = s.ask(s.x.ctx, askEnd) }) }
+// Nodes returns the number of nodes that take part.
+func (s *Sources) Nodes() int { return len(s.nodes) }
+
+// Feeds returns the entries that each node's change feed has gained since the last call, or since the moment. It fails
+// if a shard has moved or a node does not answer.
+func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.ask(ctx, askFeed) }
+
+// Close ends the sources. A source that does not receive the request ends after sourceIdle.
+func (s *Sources) Close() { s.x.spawn(func() { _, _ = s.ask(s.x.ctx, askEnd) }) }

@@ -1,4 +1,4 @@
-package export
+package snapshot
 
 import (
 	"context"
@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/propagate"
+	"github.com/troupedb/troupe/shard/rdb"
 )
 
 const (
@@ -30,7 +32,7 @@ var (
 
 // source is a node's part in a snapshot, and in the stream that follows it.
 type source struct {
-	x      *Exporter
+	x      *Service
 	reader func() *feed.Reader // the first call begins to read; nil: no stream follows
 	cancel context.CancelFunc
 	idle   *time.Timer
@@ -46,9 +48,12 @@ type walk struct {
 	shard *shard.Handle
 	going *engine.Walk // nil after the moment
 	rest  []byte       // the last operations, as of the moment
+	// changes and functions are the shard's change counter and the node's libraries at the moment.
+	changes   uint64
+	functions *script.Functions
 }
 
-func beginSource(x *Exporter, name string, streams bool) error {
+func beginSource(x *Service, name string, streams bool) error {
 	ctx, cancel := context.WithCancel(x.ctx)
 	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdle, cancel)}
 	if streams {
@@ -83,6 +88,7 @@ func beginSource(x *Exporter, name string, streams bool) error {
 func (s *source) reached(w *walk, e *engine.Engine) (exact bool) {
 	exact = !w.going.Gone() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
 	w.going.End()
+	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
 	if w.going = nil; exact && s.reader != nil {
 		s.reader()
 		engine.BeginFeed(e, &s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
@@ -103,6 +109,8 @@ func (s *source) answer(what request) []byte {
 		err = errEnded
 	case what == askCopy:
 		s.unsent, err = s.copy()
+	case what == askMoment:
+		s.unsent = s.appendMoment(nil)
 	case what == askFeed && s.reader != nil:
 		s.unsent, err = s.reader().Take()
 	case what == askEnd:
@@ -142,6 +150,24 @@ func (s *source) copy() (answer []byte, err error) {
 		answer = appendOps(answer, w.shard.Index, ops)
 	}
 	return answer, err
+}
+
+// momentHead is the length of the two numbers with which the answer to askMoment begins.
+const momentHead = 16
+
+// appendMoment appends the answer to askMoment: the sum of the shards' change counters and the version of the newest
+// function libraries that a shard saw at the moment, 8 bytes each and little endian, followed by those libraries.
+func (s *source) appendMoment(dst []byte) []byte {
+	changes, newest := uint64(0), &script.Functions{}
+	for _, w := range s.walks {
+		w.shard.Call(func(*engine.Engine) {
+			if changes += w.changes; w.functions != nil && w.functions.Version > newest.Version {
+				newest = w.functions
+			}
+		})
+	}
+	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, changes), newest.Version)
+	return append(dst, rdb.LibrariesPayload(newest.Codes())...)
 }
 
 // opsHead is what stands before operations: their shard (2 bytes) and their length (8), little endian.

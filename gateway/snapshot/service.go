@@ -1,0 +1,59 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/feed"
+)
+
+// Service takes snapshots of the cluster, and contributes this node's shards to those that other nodes take. It is safe
+// for concurrent use.
+type Service struct {
+	srv          *session.Server
+	redisVersion string // for the header of RDB files
+	feed         feed.Feed
+	ctx          context.Context // ends with the node
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
+
+	mu      sync.Mutex
+	sources map[string]*source // by the names of their snapshots
+}
+
+// New returns the Service of a server whose peer connections are not open yet. The caller must call Stop.
+func New(srv *session.Server, redisVersion string) *Service {
+	x := &Service{srv: srv, redisVersion: redisVersion, sources: map[string]*source{}}
+	x.feed.Now = func() int64 { return time.Now().UnixNano() }
+	x.ctx, x.cancel = context.WithCancel(context.Background())
+	srv.Streams.Listen(topic, x.hear)
+	srv.Feed = &x.feed
+	return x
+}
+
+// Stop ends this node's part in all snapshots. The shards must still be running.
+func (x *Service) Stop() {
+	x.mu.Lock()
+	x.cancel()
+	x.mu.Unlock()
+	x.running.Wait()
+}
+
+// spawn runs f on a goroutine that Stop waits for. It reports false, without running f, if the service has stopped.
+func (x *Service) spawn(f func()) (ok bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if ok = x.ctx.Err() == nil; ok {
+		x.running.Go(f)
+	}
+	return ok
+}
+
+// nameLength is the length of the name by which nodes refer to a snapshot in progress.
+const nameLength = 32
+
+func newName() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }

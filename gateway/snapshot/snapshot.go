@@ -1,0 +1,211 @@
+package snapshot
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Programs are the commands of this package that span shards.
+var Programs = []saga.Command{{Row: &snapshotRow, Run: moment}}
+
+// ~snapshot <name> is the moment. It replies OK or an error.
+var snapshotRow = command.Row{
+	Name: "~snapshot", Number: 592, Group: command.GroupServer, Arity: 2,
+	Flags: command.ReadOnly | command.Internal, Route: command.RouteBroadcast,
+}
+
+func moment(t *saga.Tx) {
+	everywhere := func(name string, args [][]byte) []saga.Step {
+		steps := make([]saga.Step, t.Shards())
+		for i := range steps {
+			steps[i] = saga.Step{Cmd: t.Find(name), Args: args, Shard: i}
+		}
+		t.Do(steps)
+		return steps
+	}
+	everywhere("~census", t.Args[:1]) // for the locks: no walk may end before all are held
+	for i, s := range everywhere("~moment", t.Args) {
+		if v, _ := reply.Parse(s.Reply); v.Int != 1 {
+			t.Out.Error(reply.Error(fmt.Sprintf("shard %d has moved meanwhile", i)))
+			return
+		}
+	}
+	t.Out.OK()
+}
+
+// idleWalk is the pause between two looks at walks that have little to tell.
+const idleWalk = 2 * time.Millisecond
+
+const (
+	// maxAttempts is how often a snapshot is attempted while a node does not answer, which covers a failover.
+	maxAttempts = 8
+	// maxAttemptsWhileMoving is the limit while shards are being moved, because a rebalance consists of many moves and
+	// each of them invalidates the attempt in progress.
+	maxAttemptsWhileMoving = 64
+	// retryDelay is the pause between two attempts.
+	retryDelay = 500 * time.Millisecond
+)
+
+// UnavailableError reports that a snapshot failed because of the state of the cluster, such as a shard that moved or a
+// node that did not answer, and not because of this node's disk.
+type UnavailableError struct{ Cause error }
+
+func (e UnavailableError) Error() string { return e.Cause.Error() }
+func (e UnavailableError) Unwrap() error { return e.Cause }
+
+// Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over meanwhile.
+func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
+	snap, sources, err := x.retry(ctx, askSnapshot)
+	if err == nil {
+		sources.Close()
+	}
+	return snap, err
+}
+
+// TakeAndFollow is like Take, but also returns the sources of all changes after the moment. The caller must close them.
+func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
+	return x.retry(ctx, askStream)
+}
+
+// TakeWhen is like Take, but lets the caller choose the moment and makes only one attempt. Once all keys are copied it
+// calls ready repeatedly, and the moment follows soon after ready has returned true.
+func (x *Service) TakeWhen(ctx context.Context, ready func() bool) (*Snapshot, error) {
+	snap, sources, err := x.attempt(ctx, askSnapshot, ready)
+	if err == nil {
+		sources.Close()
+	}
+	return snap, err
+}
+
+func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
+	for attempts, stalled := 1, 0; ; attempts++ {
+		layout := x.srv.Env.Where.Load().Layout()
+		snap, sources, err := x.attempt(ctx, begin, nil)
+		if !errors.As(err, new(UnavailableError)) {
+			return snap, sources, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, nil, context.Cause(ctx)
+		case <-time.After(retryDelay):
+		}
+		if x.srv.Env.Where.Load().Layout() == layout {
+			stalled++
+		}
+		if stalled == maxAttempts || attempts == maxAttemptsWhileMoving {
+			return nil, nil, err
+		}
+	}
+}
+
+// attempt makes one attempt at a snapshot. ready may be nil.
+func (x *Service) attempt(ctx context.Context, begin request, ready func() bool) (*Snapshot, *Sources, error) {
+	d := x.srv.Env.Where.Load()
+	s := &Sources{x: x, name: newName(), where: d, nodes: append(x.srv.Others(), d.Self)}
+	if begin == askSnapshot { // A node without shards only contributes published messages, and only to the feeds.
+		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.Number) bool {
+			owns := func(a directory.Assignment) bool { return a.Owner == n }
+			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
+		})
+	}
+	keys, err := dump.NewSpool(x.srv.Config.Value("dir"), len(x.srv.Env.Shards))
+	if err != nil {
+		return nil, nil, err
+	}
+	snap := &Snapshot{Keys: keys, x: x}
+	if _, err = s.ask(ctx, begin); err == nil {
+		err = s.copyAll(ctx, snap, ready)
+	}
+	if err == nil {
+		err = s.readMoment(ctx, snap)
+	}
+	if err != nil {
+		snap.Close()
+		s.Close()
+		if ctx.Err() == nil && !errors.As(err, new(*fs.PathError)) { // Errors of the temporary file are PathErrors.
+			err = UnavailableError{err}
+		}
+		return nil, nil, err
+	}
+	return snap, s, nil
+}
+
+// readMoment sets the change counter and the function libraries of a snapshot whose moment has passed.
+//
+// Libraries change through the catalog, not under the shards' locks, so nodes may have seen different versions at the
+// moment. The newest one is correct, because keys in the snapshot may have been written by its functions, and because
+// no write can complete between its arrival and the release of the locks.
+func (s *Sources) readMoment(ctx context.Context, snap *Snapshot) error {
+	answers, err := s.ask(ctx, askMoment)
+	if err != nil {
+		return err
+	}
+	for _, a := range answers {
+		if len(a) < momentHead {
+			return errQuestion
+		}
+		snap.Changes += binary.LittleEndian.Uint64(a)
+		if version := binary.LittleEndian.Uint64(a[8:]); version > snap.LibrariesVersion {
+			snap.LibrariesVersion = version
+			if snap.Libraries, err = rdb.ReadLibraries(a[momentHead:]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Sources) copyAll(ctx context.Context, snap *Snapshot, ready func() bool) error {
+	into := snap.Keys
+	for {
+		before := into.Size()
+		passed, err := s.copy(ctx, into)
+		if err != nil {
+			return err
+		}
+		if passed && (ready == nil || ready()) {
+			break
+		}
+		if into.Size()-before < walkChunk/2 {
+			time.Sleep(idleWalk)
+		}
+	}
+	if err := session.Do(ctx, s.x.srv, snapshotRow.Name, []byte(s.name)); err != nil {
+		return err
+	}
+	snap.Time = time.Now()
+	_, err := s.copy(ctx, into)
+	return err
+}
+
+// copy fetches the next operations of all walks, and tells whether these have passed all keys.
+func (s *Sources) copy(ctx context.Context, into *dump.Spool) (passed bool, err error) {
+	answers, err := s.ask(ctx, askCopy)
+	if err != nil {
+		return false, err
+	}
+	passed = true
+	for _, a := range answers {
+		if len(a) == 0 {
+			return false, errQuestion
+		}
+		if err := eachOps(a[1:], into.Add); err != nil {
+			return false, err
+		}
+		passed = passed && a[0] == 1
+	}
+	return passed, nil
+}

@@ -1,0 +1,83 @@
+package snapshot
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Snapshot is the data of a cluster at one point in time. It is not safe for concurrent use. The caller must close it.
+type Snapshot struct {
+	// Time is when the snapshot was taken, by this node's clock.
+	Time time.Time
+	// Libraries holds the source code of the function libraries, and LibrariesVersion is their version in the catalog.
+	Libraries        []string
+	LibrariesVersion uint64
+	// Changes is the sum of the shards' change counters.
+	Changes uint64
+	// Keys holds the keys of a snapshot that Take has returned. It is nil for other snapshots.
+	Keys *dump.Spool
+
+	x      *Service
+	sealed []*shard.Handle // holds the keys of a snapshot that Sealed has returned
+}
+
+// Sealed returns a snapshot of shards on this node that the caller has sealed. They must stay sealed until the snapshot
+// has been written. Without shards, the snapshot holds only the function libraries.
+func (x *Service) Sealed(shards []*shard.Handle) *Snapshot {
+	functions := x.srv.Env.Scripts.Functions()
+	s := &Snapshot{
+		Time: time.Now(), Libraries: functions.Codes(), LibrariesVersion: functions.Version, x: x, sealed: shards,
+	}
+	for _, h := range shards {
+		h.Call(func(e *engine.Engine) { s.Changes += e.Changes })
+	}
+	return s
+}
+
+// Close releases the snapshot's temporary file.
+func (s *Snapshot) Close() {
+	if s.Keys != nil {
+		s.Keys.Close()
+	}
+}
+
+// WriteOptions are the options of WriteRDB.
+type WriteOptions struct {
+	// NoKeys writes only the function libraries.
+	NoKeys bool
+	// Progress, if not nil, receives the number of keys written so far after every few kilobytes. It may sleep to slow
+	// the writer down.
+	Progress func(keys int)
+}
+
+// WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
+func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
+	w := dump.NewWriter(out, s.x.redisVersion, s.x.srv.Config.Value("rdbcompression") == "yes")
+	if o.Progress != nil {
+		w.Rest = func() { o.Progress(w.Keys()) }
+	}
+	w.Libraries(s.Libraries)
+	if !o.NoKeys {
+		if err := s.eachShard(ctx, func(ks *keyspace.Keyspace) error { return w.Add(ctx, ks) }); err != nil {
+			return 0, err
+		}
+	}
+	return w.Keys(), w.Close()
+}
+
+// eachShard calls f with the keys of each shard in turn, until f fails. The keys are valid during the call.
+func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
+	for i := 0; s.Keys != nil && i < len(s.x.srv.Env.Shards) && err == nil; i++ {
+		err = s.Keys.With(ctx, i, f)
+	}
+	for i := 0; i < len(s.sealed) && err == nil; i++ {
+		s.sealed[i].Call(func(e *engine.Engine) { err = f(e.KS) })
+	}
+	return err
+}
