@@ -24,6 +24,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -75,6 +76,8 @@ type Access struct {
 	MaxClients  int
 	EnableDebug string // enable-debug-command: no, yes or local
 	Console     ConsoleConfig
+	// ClientFiles are the files that suggested commands name if the node accepts only TLS connections.
+	ClientFiles suggest.Files
 	// MaxMemory and MaxMemoryPolicy are as CONFIG SET takes them.
 	MaxMemory, MaxMemoryPolicy string
 	// Settings are the first values of further settings, by name, as CONFIG SET takes them.
@@ -152,6 +155,7 @@ type Gateway struct {
 	snapshots *snapshot.Service
 	at        listeners
 	log       *slog.Logger
+	logLines  *figures.Lines // The recent lines of log, for the console.
 	ticks     ticks
 	console   *console.Console // nil: there is none
 	shutdown  *shutdown
@@ -170,13 +174,15 @@ func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg
 // Join is Start for a node that is to be in a cluster: it is a member when Join
 // returns. ctx ends the waiting for others.
 func Join(ctx context.Context, cfg Config) (*Gateway, error) {
+	g := &Gateway{ticks: ticks{stop: make(chan struct{}), done: make(chan struct{})}}
 	if cfg.Logger != nil {
-		cfg.Logger = slog.New(figures.NewLines(cfg.Logger.Handler()))
+		g.logLines = figures.NewLines(cfg.Logger.Handler())
+		cfg.Logger = slog.New(suggest.LogHandler(g.logLines, g.Target))
 	}
+	g.log, cfg.Say, cfg.Progress = cfg.Logger, g.completing(cfg.Say), g.completing(cfg.Progress)
 	if cfg.Cluster != nil && cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}
-	g := &Gateway{ticks: ticks{stop: make(chan struct{}), done: make(chan struct{})}, log: cfg.Logger}
 	g.shutdown = &shutdown{g: g, say: cfg.Say, over: make(chan struct{})}
 	g.keeper = newKeeper(g, cfg)
 	if err := g.at.listen(&cfg); err != nil {
@@ -185,7 +191,7 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	}
 	if err := g.start(ctx, &cfg); err != nil {
 		g.end()
-		return nil, err
+		return nil, g.Target().CompleteError(err)
 	}
 	return g, nil
 }
@@ -263,6 +269,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
+	g.Server.Ports.Target = clientTarget(&g.at.Listening, cfg)
 	node.Env.Pulse.Fenced = g.Server.Fenced
 	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg, tracking.Riders{Tracker: copies})
@@ -332,9 +339,7 @@ func (g *Gateway) startLoops(cfg *Config) error {
 
 // startConsole serves the page for people, also while the node waits for others.
 func startConsole(g *Gateway, cfg *Config) (err error) {
-	if cfg.Logger != nil {
-		g.Server.Samples.Said, _ = cfg.Logger.Handler().(*figures.Lines)
-	}
+	g.Server.Samples.Said = g.logLines
 	if cfg.Console == (ConsoleConfig{}) {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -83,7 +84,7 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 		log := k.g.Server.Config.Value(setting)
 		if _, err := os.Stat(filepath.Join(cfg.Dump.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s has an %s of Redis, which may be newer than its %s. It stays as it is. Start in another folder, "+
-				"or with another --dir; then `troupe import %s` reads it", cfg.Dump.Dir, log, cfg.Dump.Name, filepath.Join(cfg.Dump.Dir, log))
+				"or with another --dir; then `troupe import %s` reads it", cfg.Dump.Dir, log, cfg.Dump.Name, suggest.Quote(filepath.Join(cfg.Dump.Dir, log)))
 		}
 	}
 	began := time.Now()

@@ -57,7 +57,7 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err erro
 	defer cancel()
 	tell := cfg.Progress
 	cfg.Progress = func(news string) {
-		g.Server.Load(news)
+		g.Server.Load(g.Target().Complete(news))
 		if tell != nil {
 			tell(news)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/partner"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/disk"
@@ -127,7 +128,7 @@ func (s *storage) read() error {
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
-		return fmt.Errorf("the data in %s: %w. If there is no better copy, `troupe repair --dir %s` saves what can be saved", filepath.Join(s.dir, dataDir), err, s.dir)
+		return fmt.Errorf("the data in %s: %w. If there is no better copy, `troupe repair --dir %s` saves what can be saved", filepath.Join(s.dir, dataDir), err, suggest.Quote(s.dir))
 	case err != nil:
 		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
 	}

@@ -33,7 +33,7 @@ func TestClusterHasOnePassword(t *testing.T) {
 	if got := late.order("GET", "secret"); got != "x" {
 		t.Errorf("with the password: %q", got)
 	}
-	if !strings.Contains(late.stdout.String(), "-a <password>") {
+	if !strings.Contains(late.stdout.String(), "--askpass") {
 		t.Errorf("the greeting says nothing of the password:\n%s", late.stdout.String())
 	}
 

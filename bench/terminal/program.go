@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 const (
@@ -56,13 +58,5 @@ func hints(text, program string) string {
 	return text
 }
 
-// plain is a word that a shell leaves as it is.
-var plain = regexp.MustCompile(`^[\w@%+=:,./\\~-]+$`)
-
 // Quote writes a word so that a shell reads it as one.
-func Quote(word string) string {
-	if plain.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+func Quote(word string) string { return suggest.Quote(word) }

@@ -52,6 +52,14 @@ func fileOf(w io.Writer) *os.File {
 		return w.file
 	case *os.File:
 		return w
+	case interface{ Unwrap() io.Writer }:
+		return fileOf(w.Unwrap())
 	}
 	return nil
+}
+
+// ReadPassword reads a line from a terminal without echoing it.
+func ReadPassword(f *os.File) (string, error) {
+	password, err := term.ReadPassword(int(f.Fd()))
+	return string(password), err
 }

@@ -98,3 +98,10 @@ func TestLogForAPerson(t *testing.T) {
 		t.Errorf("%q", out.String())
 	}
 }
+
+func TestWrapKeepsCommandsOnOneLine(t *testing.T) {
+	const want = "Then run\n`troupe cluster status --host 127.0.0.1 --port 7000`.\nDone."
+	if got := Wrap("Then run `troupe cluster status --host 127.0.0.1 --port 7000`. Done.", 20, ""); got != want {
+		t.Errorf("got %q", got)
+	}
+}

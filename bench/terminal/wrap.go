@@ -1,16 +1,21 @@
 package terminal
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
+
+// unbreakable matches a word. A suggested command counts as one word, because a line break would end it in a shell.
+var unbreakable = regexp.MustCompile("(?:`(?:troupe|redis-cli|\\S*/troupe|go run) [^`]*`|\\S)+")
 
 // Wrap breaks a text between words, so that lines have at most width characters. Those after
 // the first begin with indent.
 func Wrap(text string, width int, indent string) string {
 	var b strings.Builder
 	at := 0
-	for i, word := range strings.Fields(text) {
+	for i, word := range unbreakable.FindAllString(text, -1) {
+		word = strings.ReplaceAll(word, "\n", " ")
 		n := utf8.RuneCountInString(word)
 		switch {
 		case i == 0:

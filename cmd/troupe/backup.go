@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/backup"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // backupAgain is after what time a backup of --every is tried again that has failed, if the next is not due before.
@@ -180,7 +181,7 @@ func restore(m *importing, path string) error {
 		if has, err := hasKeys(m.node); err != nil || !has {
 			return err
 		}
-		return fmt.Errorf("the cluster has keys, so nothing was restored: `troupe import %s` replaces them", path)
+		return fmt.Errorf("the cluster has keys, so nothing was restored: `troupe import %s` replaces them", suggest.Quote(path))
 	})
 }
 

@@ -140,11 +140,12 @@ func (p peerList) Set(text string) error {
 func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringVar(&cfg.Username, "user", cfg.Username, "`name` of the user to log in as")
 	f.StringVar(&cfg.Password, "pass", cfg.Password, "`password` to log in with")
+	addAskPass(f)
 	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes, "start a cluster of `n` nodes of this program instead, and stop it at the end")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID, "process `id` of the server; without it the server is asked")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data of the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "leave the keys of the run at the server")
-	under(f, "What is measured", "host", "port", "addrs", "user", "pass", "target-cluster", "target-pid", "flush", "keep")
+	under(f, "What is measured", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {

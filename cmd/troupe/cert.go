@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 const certHelp = `Makes all that an encrypted cluster needs: a folder for each HOST, which a node takes with --tls-dir, and
@@ -175,7 +177,7 @@ func explainCerts(w io.Writer, out string, hosts, clients []string, first bool) 
 		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Strong(fmt.Sprintf(format, args...)))
 	}
 	in := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
-	join, node := "", "<node>"
+	join, node := "", "HOST"
 	if first && len(hosts) > 1 {
 		join = fmt.Sprintf(" --join %s --bootstrap-expect %d", strings.Join(hosts, ","), len(hosts))
 	}
@@ -191,8 +193,9 @@ func explainCerts(w io.Writer, out string, hosts, clients []string, first bool) 
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
-		show("redis-cli -h %s --tls --cacert %s --cert %s --key %s", node, in(name, caFile), in(name, certFile), in(name, keyFile))
-		show("%s cluster status --host %s --tls-dir %s", terminal.Program(), node, in(name))
+		target := suggest.Target{Host: node, Port: gateway.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name))}
+		show("%s", target.RedisCLI())
+		show("%s", typed(target.Troupe("cluster status")))
 	}
 	if first {
 		fmt.Fprintf(w, "Keep %s secret, and off the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))

@@ -43,7 +43,7 @@ func statusCommand(node *remote) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
-			p := page{node: node, out: out, style: terminal.StyleOf(out), shards: shards}
+			p := page{node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards}
 			show := p.show
 			if asJSON {
 				show = showJSON

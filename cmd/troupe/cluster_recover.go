@@ -44,7 +44,7 @@ func recoverCluster(c *cobra.Command, node *remote, sure *confirmation) error {
 	m := st.Missing
 	if m == nil {
 		return errors.New("this node is in touch with most of the cluster, so there is nothing to recover: " +
-			"a node that is down for good is removed with `troupe cluster forget`")
+			"a node that is down for good is removed with `troupe cluster forget NODE`")
 	}
 	if err := sure.ask(c, fmt.Sprintf("Missing: %s, with %s and %s that only they had.\n"+
 		"If the cluster goes on without them these keys are lost for good, even if they come back.",

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/wire"
 )
 
@@ -42,7 +43,8 @@ func (r *remote) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.socket, "socket", "", "`path` of its Unix socket, in place of --host and --port")
 	f.StringVar(&r.user, "user", "", "`name` of the user to log in as (default)")
 	f.StringVar(&r.pass, "pass", "", "`password` of that user, or of the cluster (requirepass)")
-	under(f, "The node that is asked", "host", "port", "socket", "user", "pass")
+	addAskPass(f)
+	under(f, "The node that is asked", "host", "port", "socket", "user", "pass", "askpass")
 	r.tls.addFlags(f)
 }
 
@@ -124,7 +126,7 @@ func (r *remote) do(words ...string) (string, error) {
 		r.close()
 		return "", fmt.Errorf("the node at %s has ended the connection (%w): ask another with --host and --port", r.addr(), err)
 	case v.Kind == wire.Error:
-		return "", r.refused(string(v.Text))
+		return "", r.refused(suggest.Strip(string(v.Text)))
 	}
 	return string(v.Text), nil
 }

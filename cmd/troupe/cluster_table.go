@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // page is how a status is shown to people.
@@ -22,16 +23,21 @@ type page struct {
 	node   *remote   // that is asked for figures, nil: none is
 	out    io.Writer // where it will be seen
 	style  terminal.Style
-	shards bool // each of them, and the catalog
+	target suggest.Target // The node that suggested commands connect to.
+	shards bool           // each of them, and the catalog
 }
 
 // show writes a status: first what it comes to, then the nodes and what moves.
 func (p *page) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
 	var nodes []figures.Node
-	if p.node != nil && allServed(st) { // else a silent node would be waited for, and there is worse to tell
-		nodes, _ = figuresOf(p.node, now) // without them the status is judged by itself
+	var err error
+	if p.node != nil {
+		nodes, err = figuresOf(p.node, now)
 	}
 	p.verdict(w, st, nodes, now)
+	if err != nil {
+		fmt.Fprintf(w, "The memory, disks and clients of the nodes were not checked: %v\n", err)
+	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	p.nodes(t, st, now)
 	showMoves(t, st)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/figures"
@@ -40,7 +39,7 @@ func figuresOf(node *remote, now time.Time, more ...string) (nodes []figures.Nod
 
 // verdict writes how the cluster is, in the words of its page and its alerts.
 func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
-	for _, f := range health.Judge(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli()}) {
+	for _, f := range health.Judge(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
 		switch f.Level {
 		case health.Bad:
 			f.Say = p.style.Bad(f.Say)
@@ -52,20 +51,10 @@ func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.N
 			f.Say = p.style.Good(f.Say)
 		}
 		if f.Cure != "" {
-			f.Why += fmt.Sprintf("\n%s: `%s`.", f.Does, inShell(f.Cure))
+			f.Why += fmt.Sprintf("\n%s: `%s`.", f.Does, f.Command)
 		}
 		fmt.Fprintf(w, "%s\n%s\n", f.Say, lines(f.Why, p.out))
 	}
-}
-
-// inShell returns a client's command as it is typed in a shell.
-func inShell(command string) string {
-	words := strings.Fields(command)
-	if words[0] != "TROUPE" {
-		return "redis-cli " + command
-	}
-	words[0], words[1] = "troupe cluster", strings.ToLower(words[1])
-	return strings.Join(words, " ")
 }
 
 func plural(n int, what string) string {

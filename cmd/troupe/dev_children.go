@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // Waits of `troupe dev`.
@@ -109,7 +110,7 @@ func (d *dev) awaitReady(ctx context.Context) error {
 	defer r.close()
 	err := d.await(ctx, joinWait, func() bool { return d.joined(r) })
 	if errors.Is(err, errLate) {
-		d.say("The nodes run, but are not one cluster yet: see `troupe cluster status --port %d`.", d.children[0].port)
+		d.say("The nodes run, but are not one cluster yet: see `%s`.", d.target().Troupe("cluster status"))
 		return nil
 	}
 	return err
@@ -158,15 +159,17 @@ func (d *dev) greet() {
 	for _, c := range d.children[1:] {
 		ports = append(ports, fmt.Sprint(c.port))
 	}
-	first, auth, others := d.children[0].port, "", ""
-	if d.pass != "" {
-		auth = " -a <password>"
-	}
+	others := ""
 	if len(ports) > 0 {
 		others = fmt.Sprintf("   (or %s: any node answers for any key)", strings.Join(ports, ", "))
 	}
-	d.say("\nNodes that run: %d.\n  Connect:  redis-cli -p %d%s%s\n            %s\n  Watch:    %s cluster status --watch%s\n  Stop:     Ctrl-C\n",
-		len(d.children), first, auth, others, forClusterClients(d.children[0].slots), terminal.Program(), nodeFlags("127.0.0.1", first, d.pass != ""))
+	d.say("\nNodes that run: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
+		len(d.children), d.target().RedisCLI(), others, forClusterClients(d.children[0].slots), typed(d.target().Troupe("cluster status --watch")))
+}
+
+// target returns the node that suggested commands connect to.
+func (d *dev) target() suggest.Target {
+	return suggest.Target{Host: "127.0.0.1", Port: d.children[0].port, Password: d.pass != ""}
 }
 
 // supervise stays until the user stops the cluster or no node is left. One that

@@ -63,13 +63,19 @@ func root() *cobra.Command {
 	cmd.Flags().BoolP("version", "v", false, "say which version this is")
 	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(), importCommand(),
 		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
-	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return fromEnvironment(c.Flags()) }
+	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		if err := fromEnvironment(c.Flags()); err != nil {
+			return err
+		}
+		return askPass(c)
+	}
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.SetUsageFunc(showUsage)
 	cmd.SetHelpFunc(showHelp)
 	cmd.SetHelpCommand(helpCommand())
 	explainMisuse(cmd)
+	completeSuggestions(cmd)
 	return cmd
 }
 

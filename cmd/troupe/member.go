@@ -73,6 +73,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	if err := cmp.Or(err, m.findFiles(cfg)); err != nil {
 		return err
 	}
+	cfg.ClientFiles = clientFiles(cfg, m.tlsDir)
 	if m.isolated {
 		return m.alone()
 	}

@@ -220,24 +220,9 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
 	}
 	command := terminal.StyleOf(w).Strong
-	password := !g.Server.Limits.Load().Users.Open() // the cluster's
-	auth, target := "", nodeFlags(host, addr.Port, password)
-	l, cli := gateway.ListeningOf(g), fmt.Sprintf("-h %s -p %d", host, addr.Port)
+	target, l := g.Target(), gateway.ListeningOf(g)
 	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
-	switch {
-	case addr.Port == 0:
-		cli, target = "-s "+terminal.Quote(l.Socket), " --socket "+terminal.Quote(l.Socket)+nodeFlags(host, gateway.DefaultConfig().Port, password)
-	case l.Port == 0:
-		files := " --tls --cacert <file>"
-		if byCertificate {
-			files += " --cert <file> --key <file>"
-		}
-		cli, target = cli+files, target+files
-	}
-	if password {
-		auth = " -a <password>"
-	}
-	fmt.Fprintf(w, "  Connect:  %s\n", command("redis-cli "+cli+auth))
+	fmt.Fprintf(w, "  Connect:  %s\n", command(target.RedisCLI()))
 	if slots := g.SlotsAddr().Port; slots != addr.Port {
 		fmt.Fprintf(w, "            %s\n", forClusterClients(slots))
 	}
@@ -249,17 +234,17 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		fmt.Fprintf(w, "  Look:     %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(page.Port))))
 	}
 	if l.Port != 0 {
-		fmt.Fprintf(w, "  Measure:  %s\n", command(terminal.Program()+" bench"+target+" --peer"))
+		fmt.Fprintf(w, "  Measure:  %s\n", command(typed(target.Troupe("bench --peer"))))
 	}
 	if about := g.Membership(); about != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", about)
-		fmt.Fprintf(w, "            %s\n", command(terminal.Program()+" cluster status"+target))
+		fmt.Fprintf(w, "            %s\n", command(typed(target.Troupe("cluster status"))))
 		if frail := gateway.Frailty(g); frail != "" {
 			fmt.Fprintf(w, "  %s\n", lines(frail, w))
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", whereKeysAre(cfg))
-	if !password && l.Remote && !byCertificate {
+	if !target.Password && l.Remote && !byCertificate {
 		fmt.Fprintln(w, "  No password is set, so clients on other machines are refused (protected mode): CONFIG SET requirepass sets one.")
 	}
 	stop := "Ctrl-C"
@@ -272,20 +257,4 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 // forClusterClients tells at which port a node is one of a Redis Cluster.
 func forClusterClients(port int) string {
 	return fmt.Sprintf("port %d for clients that are made for a Redis Cluster", port)
-}
-
-// nodeFlags are the flags that name a node to `troupe cluster` and `troupe bench`, as far
-// as it is not the one that they mean without.
-func nodeFlags(host string, port int, password bool) (flags string) {
-	usual := gateway.DefaultConfig()
-	if host != usual.Bind {
-		flags += " --host " + host
-	}
-	if port != usual.Port {
-		flags += " --port " + strconv.Itoa(port)
-	}
-	if password {
-		flags += " --pass <password>"
-	}
-	return flags
 }

@@ -32,7 +32,7 @@ func topCommand() *cobra.Command {
 			if _, err := node.status(); err != nil {
 				return err
 			}
-			t := top{page: page{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout())}}
+			t := top{page: page{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags())}}
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}

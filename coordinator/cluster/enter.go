@@ -198,7 +198,7 @@ func enteringNews(c *Cluster, err error) string {
 	if news == "" {
 		news = "asking to join the cluster: " + err.Error()
 		if strings.Contains(news, errNoLeader.Error()) {
-			news += ". If they are gone for good, say `troupe cluster recover` to one that is left"
+			news += ". If they are gone for good, run `troupe cluster recover --host HOST --port PORT` against one that is left"
 		}
 	}
 	if names, _ := c.present(); len(names) < 2 && c.calls != nil && c.calls.err() != nil {

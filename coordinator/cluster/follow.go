@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -199,8 +200,8 @@ func (f *follower) tell(d *directory.Directory) {
 			log.Warn("a node is down: its shards are served again when it is back, with the data that it has on its disk",
 				"node", m.Name, "shards", owned(d, m.Number))
 		case down && was != directory.Down:
-			log.Warn("a node is down: its shards are not served until it is back, or forgotten (`troupe cluster forget`)",
-				"node", m.Name, "shards", owned(d, m.Number))
+			log.Warn("a node is down: its shards are not served until it is back, or forgotten",
+				"node", m.Name, "shards", owned(d, m.Number), "action", fmt.Sprintf("`troupe cluster forget %s`", m.Name))
 		case !down && was == directory.Down:
 			log.Warn("a node is up again", "node", m.Name)
 		}

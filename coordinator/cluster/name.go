@@ -89,7 +89,8 @@ func (c *Cluster) vacant(ctx context.Context, join *troupev1.CatalogJoin) error 
 		return catalog.NameTaken
 	case was.ID != string(now.GetId()):
 		return fmt.Errorf("the name %s is that of a node which does not answer, and was at %s: if it is gone for good, "+
-			"end its membership with `troupe cluster forget %[1]s`; else give this node another --name", was.Name, addr)
+			"end its membership with `troupe cluster forget %[1]s --host HOST --port PORT` against a member; "+
+			"else give this node another --name", was.Name, addr)
 	case restarted && c.o.OnLoopback():
 		join.Ended = was.Incarnation
 	}

@@ -79,7 +79,7 @@ func changeUsers(s *session.Session, r *session.LocalCall, edit func(*acl.Draft)
 	}
 	end := func(r *session.LocalCall, err error) {
 		if s.Refresh(); err != nil {
-			r.Out.Error(plain(err))
+			r.Out.Error(plain(s.Server, err))
 		} else {
 			answer(r.Out)
 		}
@@ -196,7 +196,7 @@ func saveUsers(srv *session.Server) reply.Error {
 		return ""
 	}
 	node := cmp.Or(srv.Env.Where.Load().Me(), &directory.Member{}).Name
-	return plain(fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
+	return plain(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 
 // replaceFile writes a file. After a crash the file is the old or the new one.

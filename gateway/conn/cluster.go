@@ -36,7 +36,7 @@ var clusterCommands = atClusterPorts([]session.Command{
 	{Row: &clusterInfoRow, Run: clusterInfo},
 	{Row: &clusterKeyslotRow, Run: clusterKeyslot},
 	{Row: &clusterLinksRow, Run: clusterLinks},
-	{Row: &clusterMeetRow, Run: refusal(errMeet)},
+	{Row: &clusterMeetRow, Run: refuseMeet},
 	{Row: &clusterMyidRow, Run: clusterMyid},
 	{Row: &clusterNodesRow, Run: clusterNodes},
 	{Row: &clusterReplicasRow, Run: clusterReplicas},

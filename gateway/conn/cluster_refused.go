@@ -2,6 +2,7 @@ package conn
 
 import (
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -15,13 +16,24 @@ const (
 	errNoFailover reply.Error = "ERR all nodes are masters, and one that is stopped hands its shards over by itself: " +
 		"`troupe cluster drain NODE` moves them away for good"
 	errNoReplication reply.Error = "ERR a node cannot be made a replica: shards are spread over all nodes, see `troupe cluster status`"
-	errMeet          reply.Error = "ERR a node joins when it is started: start it with `troupe --join HOST`, naming any node of the cluster"
 	errNoReset       reply.Error = "ERR a node cannot be reset while it runs: say `troupe cluster drain NODE`, stop it, " +
 		"say `troupe cluster forget NODE`, and start it with an empty --dir"
 )
 
 func refusal(why reply.Error) session.LocalHandler {
-	return func(_ *session.Session, r *session.LocalCall) { r.Out.Error(why) }
+	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(why)) }
+}
+
+// refuseMeet answers CLUSTER MEET with the command that adds a node to this cluster.
+func refuseMeet(s *session.Session, r *session.LocalCall) {
+	d := s.Server.Env.Where.Load()
+	me := d.Me()
+	if s.Server.Cluster == nil || me == nil {
+		r.Out.Error("ERR a node joins when it is started, and only if neither node runs with --isolated")
+		return
+	}
+	join := suggest.Join(d.Cluster, me.Host, me.GossipPort)
+	r.Out.Error(reply.Error("ERR a node joins when it is started: start it with `" + join + "`"))
 }
 
 var clusterAddslotsRow = command.Row{

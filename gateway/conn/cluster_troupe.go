@@ -187,7 +187,7 @@ func troupeHelp(_ *session.Session, r *session.LocalCall) { help(r, troupeHelpLi
 
 const (
 	errAlone reply.Error = "ERR this node is on its own: there is no other node that shards could move to. " +
-		"Start one that joins it: `troupe --join HOST`"
+		"Restart it without --isolated, so that other nodes can join it"
 	errInTransaction reply.Error = "ERR this waits for the cluster's catalog, so it cannot be part of a transaction or script"
 )
 
@@ -208,7 +208,7 @@ func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (
 		defer cancel()
 		write, err := ask(ctx)
 		if err != nil {
-			write = func(w *reply.Writer) { w.Error(plain(err)) }
+			write = func(w *reply.Writer) { w.Error(plain(s.Server, err)) }
 		}
 		answer(func(w *reply.Writer) {
 			s.Conn.Waive()
@@ -218,16 +218,16 @@ func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (
 }
 
 // plain is an error as a client is to read it.
-func plain(err error) reply.Error {
+func plain(srv *session.Server, err error) reply.Error {
 	var known reply.Error
 	switch {
 	case errors.As(err, &known):
-		return known
+		return srv.Suggest(known)
 	case errors.Is(err, context.DeadlineExceeded):
-		return "TRYAGAIN the cluster's catalog has not answered in time: more than half of its voters may be unreachable, " +
-			"see `troupe cluster status`. What was asked for may still be done."
+		return srv.Suggest("TRYAGAIN the cluster's catalog has not answered in time: more than half of its voters may be unreachable, " +
+			"see `troupe cluster status`. What was asked for may still be done.")
 	}
-	return reply.Error("ERR " + oneLine([]byte(err.Error())))
+	return srv.Suggest(reply.Error("ERR " + oneLine([]byte(err.Error()))))
 }
 
 // change asks the cluster for something that it answers with OK.
@@ -265,8 +265,8 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 	switch {
 	case m == nil:
 	case m.State == directory.Down:
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is down and cannot hand anything over: start it again, or give up its "+
-			"data with `troupe cluster forget %[1]s`", called(m))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot hand anything over: start it again, or give up its "+
+			"data with `troupe cluster forget %[1]s`", called(m)))))
 	default:
 		change(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
@@ -288,8 +288,8 @@ func troupeForget(s *session.Session, r *session.LocalCall) {
 // the client has said yes to that.
 func forgetNode(s *session.Session, r *session.LocalCall, m *directory.Member, yes bool) {
 	if m.State != directory.Down {
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and can be forgotten only when it is down: "+
-			"say `troupe cluster drain %[1]s`, then stop it", called(m), m.State)))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be forgotten only when it is down: "+
+			"say `troupe cluster drain %[1]s`, then stop it", called(m), m.State))))
 		return
 	}
 	change(s, r, func(ctx context.Context, c session.Cluster) error {
@@ -403,7 +403,7 @@ func troupeStatus(s *session.Session, r *session.LocalCall) {
 func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 	text, err := json.Marshal(st)
 	if err != nil {
-		w.Error(plain(err)) // a string that is no UTF-8 is no error
+		w.Error(reply.ErrInternal) // a string that is no UTF-8 is no error
 		return
 	}
 	w.Bulk(text)

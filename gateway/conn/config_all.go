@@ -33,7 +33,7 @@ func configSet(s *session.Session, r *session.LocalCall) {
 	set := func(ctx context.Context) error { return catalog.SetSettings(ctx, wide...) }
 	inCatalog(s, r, catalogWait, set, func(r *session.LocalCall, err error) {
 		if err != nil {
-			r.Out.Error(plain(err))
+			r.Out.Error(plain(s.Server, err))
 			return
 		}
 		obeyed := func(a session.Answers) bool {

@@ -20,7 +20,7 @@ func configRewrite(s *session.Session, r *session.LocalCall) {
 	}
 	answer := func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
-			r.Out.Error(plain(fmt.Errorf("%s: %w", "Rewriting config file", err)))
+			r.Out.Error(plain(s.Server, fmt.Errorf("%s: %w", "Rewriting config file", err)))
 			return
 		}
 		r.Out.OK()

@@ -27,11 +27,11 @@ var failoverRow = command.Row{
 }
 
 // failover says what to do instead. It does not drain the node: who asks for an exchange of roles does not want that to leave.
-func failover(_ *session.Session, r *session.LocalCall) {
+func failover(s *session.Session, r *session.LocalCall) {
 	if len(r.Args) == 2 && is(r, 1, "abort") {
 		r.Out.Error("ERR No failover in progress.")
 		return
 	}
-	r.Out.Error(errNoFailover + ". To hand over to a redis-server that follows, say CLIENT PAUSE 60000 WRITE here, " +
+	r.Out.Error(s.Server.Suggest(errNoFailover) + ". To hand over to a redis-server that follows, say CLIENT PAUSE 60000 WRITE here, " +
 		"and REPLICAOF NO ONE there once it has caught up")
 }

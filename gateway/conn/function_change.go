@@ -50,7 +50,7 @@ func functionLoad(s *session.Session, r *session.LocalCall) {
 	code, replace, toAll := string(r.Args[last]), last > 2, s.Port.Cluster
 	name, err := script.LibraryName(code)
 	if err != nil {
-		r.Out.Error(libraryError(err))
+		r.Out.Error(libraryError(s.Server, err))
 		return
 	}
 	read := sync.OnceValues(func() (*script.Functions, error) { return s.Server.Env.Scripts.ReadLibraries([]string{code}) })
@@ -148,7 +148,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 	inCatalog(s, r, catalogWait, swap, func(r *session.LocalCall, err error) {
 		switch {
 		case err != nil:
-			r.Out.Error(libraryError(err))
+			r.Out.Error(libraryError(s.Server, err))
 		case version == 0: // there never were any, and older nodes cannot be asked
 			done(r.Out)
 		default:
@@ -190,12 +190,12 @@ func functionVersionHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 // libraryError says why the libraries were not changed.
-func libraryError(err error) reply.Error {
+func libraryError(srv *session.Server, err error) reply.Error {
 	switch {
 	case errors.Is(err, catalog.TooLarge):
 		return errLibrariesFull
 	case errors.Is(err, rdb.ErrFooter):
 		return "ERR DUMP payload version or checksum are wrong"
 	}
-	return plain(err)
+	return plain(srv, err)
 }

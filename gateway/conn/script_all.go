@@ -74,7 +74,7 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 	}
 	inCatalog(s, r, catalogWait, flush, func(r *session.LocalCall, err error) {
 		if err != nil {
-			r.Out.Error(plain(err))
+			r.Out.Error(plain(s.Server, err))
 			return
 		}
 		flushAll(s, r, epoch)

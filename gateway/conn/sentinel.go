@@ -62,9 +62,9 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 	case bare && word == "myid":
 		r.Out.BulkString(v.me.ID)
 	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, word):
-		r.Out.Error(errNoSentinel)
+		r.Out.Error(s.Server.Suggest(errNoSentinel))
 	case word == "failover":
-		r.Out.Error(errNoFailover)
+		r.Out.Error(s.Server.Suggest(errNoFailover))
 	case s.Server.Fenced():
 		r.Out.Error(errNoQuorum)
 	case named && word == "get-master-addr-by-name":

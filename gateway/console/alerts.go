@@ -101,7 +101,10 @@ func tell(news []alert, cluster, webhook string, log *slog.Logger) {
 			log.Warn("this is over: "+n.Say, "alert", n.Name)
 		} else {
 			n.Text = cluster + ": " + n.Say + " " + n.Why
-			log.Warn(n.Say, "alert", n.Name, "why", n.Why, "cure", n.Cure)
+			if n.Command != "" {
+				n.Text += " " + n.Does + ": `" + n.Command + "`"
+			}
+			log.Warn(n.Say, "alert", n.Name, "why", n.Why, "cure", n.Command)
 		}
 		if webhook != "" {
 			go post(webhook, n, log)

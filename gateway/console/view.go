@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // view is what the page shows of the cluster. A new one is sent each second.
@@ -30,6 +31,23 @@ type view struct {
 	Usual    *figures.Usual        `json:"usual"`   // nil: it is not known of all nodes yet
 	Copies   int                   `json:"copies"`  // how many nodes are to have each key
 	Limit    int64                 `json:"limit"`   // bytes of memory that all nodes together may use
+	Commands shellCommands         `json:"commands"`
+}
+
+// shellCommands are the command lines that the page suggests. An empty one does not apply to this node.
+type shellCommands struct {
+	Connect string `json:"connect"`
+	Join    string `json:"join"`
+	Bench   string `json:"bench"`
+	Preview string `json:"preview"`
+}
+
+func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
+	c := shellCommands{Connect: t.RedisCLI(), Join: health.JoinCommand(st), Preview: t.Troupe("cluster rebalance --dry-run")}
+	if !t.TLS && t.Socket == "" { // The benchmark speaks plain TCP only.
+		c.Bench = t.Troupe("bench --peer")
+	}
+	return c
 }
 
 // node is one node: what the catalog says of it, and what it says itself.
@@ -113,7 +131,8 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 		At: now.UnixMilli(), Cluster: st.Name, Copies: st.Copies, Events: w.journal.Latest(),
 		Shards: make([]shard, len(st.Shards)), Planned: plannedOf(st),
 	}
-	c := health.Cluster{Status: st, Now: v.At}
+	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
+	v.Commands = commandsFor(c.Target, st)
 	var all figures.Moment
 	machines := map[string]bool{} // whose memory is counted: several nodes may share it
 	for i := range st.Nodes {

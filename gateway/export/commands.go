@@ -82,7 +82,7 @@ func psync(s *session.Session, r *session.LocalCall) {
 	case !ok:
 		r.Out.Error(reply.ErrNotInteger)
 	case len(r.Args) > 3 && engine.IsWord(r.Args[3], "FAILOVER"):
-		r.Out.Error(errFailover)
+		r.Out.Error(s.Server.Suggest(errFailover))
 	case master != nil && master.StateAt(s.Server) != session.MasterUp:
 		r.Out.Error(errNoMaster)
 	default:

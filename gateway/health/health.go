@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // Level is how bad something is.
@@ -34,7 +35,9 @@ type Finding struct {
 	Why   string `json:"why"`            // what it costs whom, and what happens next
 	Cure  string `json:"cure"`           // a command that helps, as a client says it; "": none is needed
 	Does  string `json:"does,omitempty"` // what that does, as a button says it
-	Key   string `json:"key,omitempty"`  // that Why or Cure names, for users who may not see it
+	// Command is Cure as a shell command, with the options that reach the cluster. Judge sets it.
+	Command string `json:"command,omitempty"`
+	Key     string `json:"key,omitempty"` // that Why or Cure names, for users who may not see it
 }
 
 // Cluster is what is judged.
@@ -43,6 +46,8 @@ type Cluster struct {
 	Nodes   []figures.Node // those that have answered lately
 	Stalled string         // long work that has made no progress for a minute, "": there is none
 	Now     int64          // Unix milliseconds
+	// Target is the node that suggested commands connect to.
+	Target suggest.Target
 }
 
 // Judge returns what there is to say, the worst first. The first says how the cluster is as a whole.
@@ -63,8 +68,55 @@ func Judge(c *Cluster) []Finding {
 		}
 		all = append(all, first)
 	}
+	for i := range all {
+		f := &all[i]
+		if f.Why = c.Target.Complete(f.Why); f.Cure != "" {
+			f.Command = c.Target.Shell(f.Cure)
+		}
+	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(order[b.Level], order[a.Level]) })
 	return all
+}
+
+// merge adds to f what the same check has found on another node, and returns the result. Either may be nil. A check
+// yields one finding at most, because alerts and silences are identified by the finding's name.
+func (f *Finding) merge(other *Finding) *Finding {
+	if f == nil || other == nil {
+		return cmp.Or(f, other)
+	}
+	if !strings.Contains(f.Say, other.Say) {
+		f.Say += " " + other.Say
+	}
+	// A finding names one key at most, because the console must hide that key from users who may not read it.
+	if other.Key == "" && !strings.Contains(f.Why, other.Why) {
+		f.Why += " " + other.Why
+	}
+	if order[other.Level] > order[f.Level] {
+		f.Level = other.Level
+	}
+	return f
+}
+
+// suggestForget suggests the removal of a node, if the cluster would accept that: a node that is only unreachable
+// cannot be removed yet. The first suggestion becomes the finding's cure. Later ones are returned as a sentence.
+func (f *Finding) suggestForget(does string, n *session.NodeStatus) (sentence string) {
+	switch {
+	case n.State != directory.Down.String():
+	case f.Cure == "":
+		f.cured(does, "TROUPE FORGET "+Called(n))
+	default:
+		return fmt.Sprintf(" %s: `troupe cluster forget %s`.", does, Called(n))
+	}
+	return ""
+}
+
+// JoinCommand returns the command line that adds a node to the cluster, or "" if the node is isolated.
+func JoinCommand(st *session.ClusterStatus, options ...string) string {
+	self := st.Node(st.Self)
+	if self == nil || self.GossipPort == 0 {
+		return ""
+	}
+	return suggest.Join(st.Name, self.Host, self.GossipPort, options...)
 }
 
 // checks are in the order in which findings of one level are shown.
@@ -130,13 +182,13 @@ func unserved(c *Cluster) *Finding {
 			since += " No node that has a copy of its keys answers either."
 		case st.Node(n.StoredAt) != nil:
 			since += " Start it again. If it is lost, " + Called(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
-			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Go on with the copy"
+			since += f.suggestForget("Go on with the copy", n)
 		case n.OnDisk:
 			since += " Start it again: its keys are on its disk, and come back with it."
-			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Give its keys up"
+			since += f.suggestForget("Give its keys up", n)
 		default:
 			since += " Its keys were only there."
-			f.Cure, f.Does = "TROUPE FORGET "+Called(n), "Go on without them"
+			since += f.suggestForget("Go on without them", n)
 		}
 		why = append(why, since)
 	}
@@ -144,36 +196,43 @@ func unserved(c *Cluster) *Finding {
 	return f
 }
 
-// gone is a node that does not answer, and has no shards any more.
+// gone reports the nodes that do not answer and have no shards any more.
 func gone(c *Cluster) *Finding {
+	f := &Finding{Name: "node_gone", Level: Warn}
+	var say, why []string
 	for _, n := range silent(c.Status) {
 		if n.Shards == 0 && !n.Rests && c.Status.Quorum && !c.cutOff(n.Number) {
-			f := &Finding{
-				Name: "node_gone", Level: Warn, Say: Called(n) + " is gone.",
-				Why:  "It has not answered" + since(c, n) + ". Start it again when you can, or let the others forget it.",
-				Cure: "TROUPE FORGET " + Called(n), Does: "Forget it",
-			}
-			if unserved(c) == nil {
-				f.Say += " All data is served."
-			}
-			if needed(c.Status) != nil {
-				f.Why += " Until then one more failure may stop the cluster."
-			}
-			return f
+			say = append(say, Called(n)+" is gone.")
+			why = append(why, Called(n)+" has not answered"+since(c, n)+
+				". Start it again when you can, or let the others forget it."+f.suggestForget("Forget "+Called(n), n))
 		}
 	}
-	return nil
+	if say == nil {
+		return nil
+	}
+	if unserved(c) == nil {
+		say = append(say, "All data is served.")
+	}
+	if needed(c.Status) != nil {
+		why = append(why, "Until then one more failure may stop the cluster.")
+	}
+	f.Say, f.Why = strings.Join(say, " "), strings.Join(why, " ")
+	return f
 }
 
 // rests is a node that was told to end, and has lent its shards until it is back.
 func rests(c *Cluster) *Finding {
 	st := c.Status
-	n := resting(st)
-	if n == nil || n.Shards > 0 || !st.Quorum {
+	var f *Finding
+	for i := range st.Nodes {
+		if n := &st.Nodes[i]; n.Rests && n.Shards == 0 && st.Quorum {
+			f = f.merge(warning("node_rests", Called(n)+" was stopped, and keeps its place.",
+				"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over."))
+		}
+	}
+	if f == nil {
 		return nil
 	}
-	f := warning("node_rests", Called(n)+" was stopped, and keeps its place.",
-		"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over.")
 	if unserved(c) == nil {
 		f.Say += " All data is served."
 	}
@@ -231,7 +290,8 @@ func fewShards(c *Cluster) *Finding {
 	}
 	return &Finding{
 		Name: "few_shards", Level: Warn, Say: fmt.Sprintf("There are more nodes than shards: %d of %d can serve no keys of their own.", nodes-shards, nodes),
-		Why: "The number of shards never changes. Found another cluster with more `--shards`, and bring the keys there with `troupe backup` and `troupe restore`.",
+		Why: "The number of shards never changes. Create a new cluster with a higher --shards, run `troupe backup DIR`, " +
+			"and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
 	}
 }
 
@@ -258,8 +318,8 @@ func well(c *Cluster) Finding {
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it, until more nodes have a vote: they get it by themselves.",
 			shards, nodes, nodes, Called(needed(st)))
 	case needed(st) != nil:
-		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or `troupe --witness` on any third machine, and any may stop.",
-			shards, nodes, nodes, Called(needed(st)))
+		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or a witness with `%s`, and any may stop.",
+			shards, nodes, nodes, Called(needed(st)), JoinCommand(st, "--witness"))
 	default:
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
 	}

@@ -74,6 +74,9 @@ func TestJudge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			st := three(c.copies)
 			c.change(st)
+			if strings.HasPrefix(c.cure, "TROUPE FORGET") { // Only a node that is down can be removed.
+				st.Nodes[1].State = directory.Down.String()
+			}
 			f := Judge(&Cluster{Status: st, Now: 100_000})[0]
 			for _, says := range c.says {
 				if !strings.Contains(f.Say+" "+f.Why, says) {
@@ -201,6 +204,25 @@ func TestMayStop(t *testing.T) {
 		change(st)
 		if say, why := MayStop(&Cluster{Status: st}); say != want {
 			t.Errorf("got %s (%s), want %s", say, why, want)
+		}
+	}
+}
+
+// TestVerdictNamesEverything checks that a problem does not hide the same or another problem on a different node.
+func TestVerdictNamesEverything(t *testing.T) {
+	st := three(2)
+	for i, name := range []string{"d", "e"} {
+		st.Nodes = append(st.Nodes, session.NodeStatus{Number: directory.Number(4 + i), Name: name, State: "down"})
+	}
+	nodes := []figures.Node{{Number: 1}, {Number: 2}, {Number: 3}}
+	nodes[0].Vitals.Disk, nodes[1].Vitals.DiskFull, nodes[2].Vitals.Disk = 0.9, true, 0.95
+	var verdict string
+	for _, f := range Judge(&Cluster{Status: st, Nodes: nodes}) {
+		verdict += f.Say + " " + f.Why + " " + f.Command + "\n"
+	}
+	for _, want := range []string{"disk of a", "b refuses writes", "disk of c", "d is gone", "e is gone", "forget d", "forget e"} {
+		if !strings.Contains(verdict, want) {
+			t.Errorf("%q is missing:\n%s", want, verdict)
 		}
 	}
 }

@@ -28,19 +28,17 @@ type patient struct {
 	last figures.Values // of its last second
 }
 
-// ofNodes makes a check that finds what look finds at the first node that has it.
+// ofNodes makes a check that reports what look finds at any of the nodes.
 func ofNodes(look func(*patient) *Finding) func(*Cluster) *Finding {
-	return func(c *Cluster) *Finding {
+	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
 			p := patient{Node: &c.Nodes[i], name: NameOf(c.Status, directory.Number(c.Nodes[i].Number))}
 			if last := p.Past.Last(); last != nil {
 				p.last = last.Values
 			}
-			if f := look(&p); f != nil {
-				return f
-			}
+			found = found.merge(look(&p))
 		}
-		return nil
+		return found
 	}
 }
 

@@ -99,7 +99,8 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 func later(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
 	r.Later(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
-			r.Out.Error(reply.Error("ERR " + strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")))
+			text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")
+			r.Out.Error(s.Server.Suggest(reply.Error("ERR " + text)))
 		} else {
 			write(r.Out)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -27,6 +28,8 @@ type Ports struct {
 	Plain, Slots Port
 	Secure       Port         // tls-port: as Plain, and TLS tells whether there is one
 	Console      atomic.Int32 // of the page for people, 0: there is none
+	// Target is the address that suggested commands use. See Server.Target.
+	Target suggest.Target
 }
 
 // ConsoleScheme returns what the address of the node's page begins with. The page speaks TLS if a port for clients does.

@@ -4,7 +4,7 @@ import { html } from './html.js'
 import { view, detail } from './state.js'
 import { Do, Draft } from './cli.js'
 import { ToPreview } from './rebalance.js'
-import { Lead, Bar, squares, joining, level, si, bytes, exact, age, plural } from './parts.js'
+import { Lead, Bar, squares, level, si, bytes, exact, age, plural } from './parts.js'
 
 const CELL = 27
 const MANY = 8 // nodes, beyond which each is only a small field
@@ -61,7 +61,7 @@ function Catalog() {
 
 export function Cluster() {
   const v = view.value, most = Math.max(...v.shards.map(s => s.bytes)), mean = v.shards.reduce((sum, s) => sum + s.work, 0) / v.shards.length
-  const [say, why] = v.stop, me = v.nodes.find(n => n.name == v.self)
+  const [say, why] = v.stop
   const wanted = v.nodes.filter(n => !detail.value || n.name.includes(detail.value)), shown = wanted.length ? wanted : v.nodes
   const by = n => v.shards.filter(s => s.owner == n.number)
   return html`<${Lead} say=${say} why=${shown.length > MANY ? 'Busiest first' : why}><${Legend}/><//>
@@ -70,5 +70,5 @@ export function Cluster() {
         <svg viewBox="0 0 152 38">${squares(by(n).slice(0, 16), 8, 19, s => [served(s, mean), Math.sqrt(s.bytes / (most || 1))])}</svg></a>`)}</div>` :
       html`<div class="two" style=${{ gridTemplateColumns: `repeat(${Math.max(Math.min(shown.length, 4), 3)},1fr)` }}>${shown.map(n => html`<${NodeColumn} key=${n.number} n=${n} most=${most} mean=${mean}/>`)}</div>
       <div class="two lower"><${Chosen}/><${Catalog}/><div class="nd lo"><h3>Shards</h3><p>${v.planned.length ? `${v.planned.length} would be better elsewhere` : 'They are spread evenly'}</p><p class="q">They move by themselves, while they serve</p><div class="do"><${ToPreview}/></div></div></div>`}
-    <p class="q pad">Add a node: <code>${joining(v.cluster, me?.address || '')}</code></p>`
+    ${v.commands.join && html`<p class="q pad">Add a node: <code>${v.commands.join}</code></p>`}`
 }

@@ -108,12 +108,12 @@ async function pass(pattern, deletes) {
 
 /* Sweep deletes all keys of a pattern, after it has said how many they are. */
 function Sweep({ pattern }) {
-  const s = sweep.value, scan = `redis-cli --scan --pattern '${pattern.replaceAll("'", "'\\''")}'`
+  const s = sweep.value, cli = view.value.commands.connect, scan = `${cli} --scan --pattern '${pattern.replaceAll("'", "'\\''")}'`
   const count = html`<button class="btn safe" data-c=${scan + ' | wc -l'} onClick=${() => pass(pattern, false)}>Count them, to delete all</button>`
   const stop = html`<button onClick=${() => { sweep.value = null }}><u>${s?.done ? 'Keep them' : 'Stop'}</u></button>`
   return html`<div class="do" id="sweep">${!s ? count : s.error ? html`${count}<span class="wt">${s.error}</span>` :
     !s.done ? html`<span>${plural(s.keys, 'key')} ${s.deletes ? 'deleted' : 'counted'} so far.</span>${stop}` : s.deletes ? html`<b>${plural(s.keys, 'key')} deleted.</b>` :
-      html`<b>This deletes ${plural(s.keys, 'key')}.</b><button class="btn" data-c=${scan + " | xargs -d '\\n' redis-cli UNLINK"} onClick=${() => pass(pattern, true)}>Delete them</button>${stop}`}</div>`
+      html`<b>This deletes ${plural(s.keys, 'key')}.</b><button class="btn" data-c=${scan + " | xargs -r -d '\\n' " + cli + ' UNLINK'} onClick=${() => pass(pattern, true)}>Delete them</button>${stop}`}</div>`
 }
 
 export function Keys() {

@@ -3,7 +3,7 @@ import { html } from './html.js'
 import { view, go, run } from './state.js'
 import { Do, Draft, say } from './cli.js'
 import { Strips } from './strips.js'
-import { Glyph, Bar, squares, joining, age, when } from './parts.js'
+import { Glyph, Bar, squares, age, when } from './parts.js'
 
 const FEW = 4 // nodes of which each shard is shown; beyond, a square is a node
 
@@ -47,10 +47,10 @@ const Job = ({ w }) => html`<div class="job">${w.what}<${Bar} part=${w.part}/><s
 
 /* First are the first steps of an empty node. */
 function First() {
-  const me = view.value.nodes.find(n => n.name == view.value.self), [host, port] = (me?.address || '127.0.0.1:6379').split(':')
-  const steps = [['Connect', 'Any Redis client, unchanged.', `redis-cli -h ${host} -p ${port}`],
-    ['Add a node', 'It gets its share of the keys, and copies of the rest.', joining(view.value.cluster, me?.address || '')],
-    ['Measure it', 'Beside a redis-server, if there is one.', `troupe bench --port ${port} --peer`]]
+  const { connect, join, bench } = view.value.commands
+  const steps = [['Connect', 'Any Redis client, unchanged.', connect],
+    ['Add a node', 'It gets its share of the keys, and copies of the rest.', join],
+    ['Measure it', 'Beside a redis-server, if there is one.', bench]].filter(step => step[2])
   return html`<div class="first">${steps.map(([what, why, command]) => html`<div><div><b>${what}</b><br/><span class="q">${why}</span></div><code>${command}</code></div>`)}
     <div><div><b>Move in</b><br/><span class="q">From a Redis that keeps running.</span></div><span><${Draft} command="TROUPE IMPORT START redis://">Import from a Redis<//></span></div>
     <p class="q">Figures appear here with the first key.</p></div>`

@@ -36,12 +36,6 @@ export const Hot = ({ hot }) => html`<table id="hot" class="gap"><thead><tr><th>
   hot.slice(0, 8).map(k => html`<tr key=${k.name}><td><${KeyLink} name=${k.name}/></td><td><${Share} part=${k.part}/>${Math.round(100 * k.part)} %</td><td class="r">${si(k.calls)}</td></tr>`)}
   ${!hot.length && html`<tr><td class="q" colspan="3">No key stands out.</td></tr>`}</tbody></table>`
 
-/* joining is the command that adds a node to the cluster of the one at an address. */
-export function joining(cluster, address) {
-  const host = address.replace(/:\d+$/, ''), local = /^(127\.|localhost$|\[::1]$|$)/.test(host)
-  return 'troupe' + (cluster && cluster != 'troupe' ? ' --cluster ' + cluster : '') + (local ? '' : ` --join ${host} --bind ITS-ADDRESS --tls-dir ITS-KEYS`)
-}
-
 /* fig sets the unit of a figure smaller than its digits. */
 export const fig = s => { const [, n, unit] = s.match(/^(\S+) ?(.*)$/); return html`${n} <i>${unit}</i>` }
 

@@ -4,7 +4,7 @@ import { view } from './state.js'
 import { Do } from './cli.js'
 import { Lead, Share, si, bytes, exact, plural } from './parts.js'
 
-export const ToPreview = () => html`<a class="btn safe" href="#work/rebalance" data-c="troupe cluster rebalance --dry-run">Preview a rebalance</a>`
+export const ToPreview = () => html`<a class="btn safe" href="#work/rebalance" data-c=${view.value.commands.preview}>Preview a rebalance</a>`
 
 const sum = (list, of) => list.reduce((all, s) => all + s[of], 0)
 const change = (from, to) => from == to ? from : html`<span class="q">${from} →</span> <b>${to}</b>`

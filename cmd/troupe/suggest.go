@@ -1,0 +1,131 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+// completeSuggestions makes every command that connects to a node repeat its own connection options in the commands
+// that its output and its errors suggest.
+func completeSuggestions(cmd *cobra.Command) {
+	if run := cmd.RunE; run != nil {
+		cmd.RunE = func(c *cobra.Command, args []string) error {
+			if c.Flags().Lookup("socket") == nil {
+				return run(c, args)
+			}
+			target := targetOf(c.Flags())
+			c.SetOut(completingWriter{c.OutOrStdout(), target})
+			return target.CompleteError(run(c, args))
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		completeSuggestions(sub)
+	}
+}
+
+// targetOf returns the node that the flags of remote.addFlags name.
+func targetOf(flags *pflag.FlagSet) suggest.Target {
+	value := func(name string) string { return flags.Lookup(name).Value.String() }
+	port, _ := flags.GetInt("port") // The flag exists and is an integer.
+	t := suggest.Target{
+		Host: value("host"), Port: port, Socket: value("socket"), User: value("user"), Password: value("pass") != "",
+		Files: suggest.Files{CACert: value("cacert"), Cert: value("cert"), Key: value("key")},
+	}
+	if dir := value("tls-dir"); dir != "" {
+		t.Files = filesIn(dir)
+	}
+	t.TLS = value("tls") == "true" || t.Files != suggest.Files{}
+	return t
+}
+
+// filesIn returns the files in a client's directory, as `troupe cert` creates it.
+func filesIn(dir string) suggest.Files {
+	in := func(name string) string { return filepath.Join(dir, name) }
+	return suggest.Files{Dir: dir, CACert: in(caFile), Cert: in(certFile), Key: in(keyFile)}
+}
+
+// clientFiles returns the files with which a client on this machine connects to a node's TLS port. The paths are
+// absolute, because the reader of a log does not share the node's working directory.
+func clientFiles(cfg *gateway.Config, tlsDir string) suggest.Files {
+	absolute := func(path string) string {
+		if abs, err := filepath.Abs(path); err == nil && path != "" {
+			return abs
+		}
+		return path
+	}
+	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
+	needsCert := auth == "" || auth == "yes"
+	switch tlsDir = absolute(tlsDir); {
+	case tlsDir == "" && needsCert: // As in Redis, one authority usually signs the certificates of nodes and clients.
+		return suggest.Files{
+			CACert: absolute(cfg.Settings["tls-ca-cert-file"]),
+			Cert:   absolute(cfg.Settings["tls-cert-file"]), Key: absolute(cfg.Settings["tls-key-file"]),
+		}
+	case tlsDir == "":
+		return suggest.Files{CACert: absolute(cfg.Settings["tls-ca-cert-file"])}
+	case !needsCert:
+		return suggest.Files{CACert: filepath.Join(tlsDir, caFile)}
+	}
+	client := filepath.Join(filepath.Dir(tlsDir), usualClient)
+	if _, err := os.Stat(client); err != nil {
+		client = "CLIENT_DIR"
+	}
+	return filesIn(client)
+}
+
+// completingWriter completes the suggested commands in everything that is written to it.
+type completingWriter struct {
+	out    io.Writer
+	target suggest.Target
+}
+
+func (w completingWriter) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(w.out, w.target.Complete(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// Unwrap lets package terminal find out whether the output is a terminal.
+func (w completingWriter) Unwrap() io.Writer { return w.out }
+
+// addAskPass adds --askpass to a command that has --pass.
+func addAskPass(f *pflag.FlagSet) {
+	f.Bool("askpass", false, "prompt for the password, unless --pass or TROUPE_PASS provides it")
+}
+
+// askPass sets --pass from standard input if --askpass requests that.
+func askPass(c *cobra.Command) error {
+	if ask, _ := c.Flags().GetBool("askpass"); !ask || c.Flags().Lookup("pass").Value.String() != "" {
+		return nil
+	}
+	password, err := readPassword(c)
+	if err != nil {
+		return fmt.Errorf("--askpass: cannot read the password: %w", err)
+	}
+	return c.Flags().Set("pass", password)
+}
+
+func readPassword(c *cobra.Command) (string, error) {
+	if f, ok := c.InOrStdin().(*os.File); ok && terminal.Is(f) {
+		fmt.Fprint(c.ErrOrStderr(), "Password: ")
+		defer fmt.Fprintln(c.ErrOrStderr())
+		return terminal.ReadPassword(f)
+	}
+	line, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
+	if line != "" && errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return strings.TrimRight(line, "\r\n"), err
+}

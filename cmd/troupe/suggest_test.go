@@ -1,0 +1,246 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+const suggestPassword = "never-printed"
+
+// paste runs a command line as a person would, and types the password when it is asked for. It ends commands that
+// run until Ctrl-C after their first output.
+func paste(t *testing.T, line string) (string, error) {
+	t.Helper()
+	typing := strings.NewReader(suggestPassword + "\n")
+	if strings.HasPrefix(line, "redis-cli") {
+		shell := exec.CommandContext(t.Context(), "sh", "-c", line)
+		shell.Stdin = typing
+		out, err := shell.CombinedOutput()
+		return string(out), err
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var out buffer
+	if regexp.MustCompile(`--watch|--every| top`).MatchString(line) {
+		go func() {
+			for out.String() == "" && ctx.Err() == nil {
+				time.Sleep(10 * time.Millisecond)
+			}
+			cancel()
+		}()
+	}
+	cmd := root()
+	cmd.SetArgs(shellWords(line)[1:])
+	cmd.SetIn(typing)
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	err := cmd.ExecuteContext(ctx)
+	if strings.Contains(fmt.Sprint(out.String(), err), suggestPassword) {
+		t.Errorf("%s prints the password", line)
+	}
+	return out.String(), err
+}
+
+// shellWords splits a command line, up to a redirection.
+func shellWords(line string) (words []string) {
+	line, _, _ = strings.Cut(line, " > ")
+	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1) {
+		words = append(words, strings.Trim(word, "'"))
+	}
+	return words
+}
+
+// pasteFrom waits until the output of a command suggests a command that begins with prefix, and runs that.
+func pasteFrom(t *testing.T, line, prefix, want string) {
+	t.Helper()
+	pattern := regexp.MustCompile("`(" + prefix + "[^`]*)`")
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		out, err := paste(t, line)
+		if match := pattern.FindStringSubmatch(fmt.Sprint(out, err)); match != nil {
+			if out, err = paste(t, match[1]); err != nil || !strings.Contains(out, want) {
+				t.Fatalf("%s: got %s%v, want %q", match[1], out, err, want)
+			}
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%s does not suggest %s:\n%s%v", line, prefix, out, err)
+		}
+	}
+}
+
+// TestSuggestedCommands pastes suggestions into a cluster that no command reaches by default: it has unusual ports, a
+// password and mutual TLS. It first follows the advice in several situations, and then runs every command that
+// appears in a message anywhere in the source.
+func TestSuggestedCommands(t *testing.T) {
+	for _, program := range []string{"redis-cli", "redis-server"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(program + " is not installed")
+		}
+	}
+	commands, cures := suggestionsInSource(t)
+	t.Chdir(t.TempDir())
+	says(t, "--tls-dir troupe-tls/client", "cert")
+	ports := somePorts(t, 7)
+	var outs [3]*buffer
+	var stops [3]func()
+	for i := range outs {
+		outs[i], stops[i] = background(t, "--name n%d --tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port 0 "+
+			"--requirepass %s --shards 3 --cluster suggestions --join 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 3",
+			i+1, ports[i], ports[3+i], suggestPassword, ports[3], ports[4], ports[5])
+	}
+	for _, out := range outs {
+		out.await(t, "Stop:")
+	}
+	greeting := strings.ReplaceAll(outs[0].String(), terminal.Program(), "troupe")
+	connect := regexp.MustCompile(`redis-cli .*`).FindString(greeting)
+	status := regexp.MustCompile(`troupe cluster status .*`).FindString(greeting)
+	if out, err := paste(t, connect+" PING"); !strings.Contains(out, "PONG") {
+		t.Fatalf("%s: %s%v", connect, out, err)
+	}
+	pasteFrom(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
+	target := suggest.Target{Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client")}
+
+	source := exec.Command("redis-server", "--port", strconv.Itoa(ports[6]), "--save", "", "--repl-diskless-sync-delay", "0")
+	if err := source.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = source.Process.Kill(), source.Wait() }()
+	awaitOutput(t, status, "Any one node may stop")
+	pasteFrom(t, target.Troupe(fmt.Sprint("import redis://127.0.0.1:", ports[6])), "troupe import check", "equal")
+	pasteFrom(t, status, "troupe import switch", "Switched")
+
+	stops[2]()
+	awaitOutput(t, status, "n3 is gone")
+	pasteFrom(t, status, "troupe cluster forget", "is forgotten")
+
+	if out, err := paste(t, connect+" --rdb dump.rdb"); err != nil {
+		t.Fatalf("%s%v", out, err)
+	}
+	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "forget %s", "forget n2", "drain %s", "drain n2", "SHARD", "0",
+		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
+		"HOST:PORT", fmt.Sprint("127.0.0.1:", ports[6]), "old:6379", fmt.Sprint("127.0.0.1:", ports[6]),
+		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
+	for _, cure := range cures {
+		runSuggestion(t, target.Shell(fill.Replace(cure)))
+	}
+	for _, line := range commands {
+		line = fill.Replace(line)
+		if parseSuggestion(t, line) {
+			runSuggestion(t, strings.Trim(target.Complete("`"+line+"`"), "`"))
+		}
+	}
+}
+
+func awaitOutput(t *testing.T, line, want string) {
+	t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		out, err := paste(t, line)
+		if strings.Contains(out, want) {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%s: got %s%v, want %q", line, out, err, want)
+		}
+	}
+}
+
+// notApplicable matches the answers with which the cluster declines a valid command because of its current state.
+var notApplicable = regexp.MustCompile(`only when it is down|nothing to recover|follows no source|takes no shards|` +
+	`fewer copies|is moving|cluster has keys|No import is under way`)
+
+func runSuggestion(t *testing.T, line string) {
+	t.Helper()
+	out, err := paste(t, line)
+	if err != nil && !errors.Is(err, unserved) && !notApplicable.MatchString(err.Error()) ||
+		strings.HasPrefix(line, "redis-cli") && regexp.MustCompile(`ERR|NOAUTH`).MatchString(out) {
+		t.Errorf("%s: %s%v", line, out, err)
+	}
+}
+
+// parseSuggestion checks that a command exists and accepts its flags and arguments. It reports whether the command
+// connects to a node. The others start nodes or long benchmarks, and their own tests run them.
+func parseSuggestion(t *testing.T, line string) (connects bool) {
+	t.Helper()
+	words := shellWords(line)[1:]
+	cmd, rest, err := root().Find(words)
+	if err == nil && len(words) == 1 && len(rest) == 0 && words[0] != "top" {
+		return false // The text only refers to the command by its name.
+	}
+	if err == nil {
+		cmd.InitDefaultHelpFlag()
+		if err = cmd.ParseFlags(rest); err == nil {
+			err = cmd.ValidateArgs(cmd.Flags().Args())
+		}
+	}
+	if err != nil {
+		t.Errorf("%s: %v", line, err)
+	}
+	return err == nil && cmd.Flags().Lookup("socket") != nil
+}
+
+// suggestionsInSource returns the troupe commands in all string literals and help examples, and the Redis commands
+// that health findings offer as cures.
+func suggestionsInSource(t *testing.T) (commands, cures []string) {
+	found := map[string]bool{}
+	quoted, cure := regexp.MustCompile("`(troupe [^`]+)`"), regexp.MustCompile(`^[A-Z]{4,}( |$)`)
+	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		inHealth := strings.Contains(path, "gateway/health")
+		if err != nil || !inHealth && !suggest.Mentions(string(text)) || strings.Contains(path, "gateway/suggest") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
+		ast.Inspect(file, func(n ast.Node) bool {
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				value, _ := strconv.Unquote(literal.Value)
+				for _, match := range quoted.FindAllStringSubmatch(value, -1) {
+					found[match[1]] = true
+				}
+				if inHealth && cure.MatchString(value) {
+					cures = append(cures, value+cureArguments[value])
+				}
+			}
+			return true
+		})
+		return err
+	})
+	var addExamples func(*cobra.Command)
+	addExamples = func(cmd *cobra.Command) {
+		for _, match := range regexp.MustCompile(`(?m)^ +(troupe [^#\n]*)`).FindAllStringSubmatch(cmd.Long+"\n"+cmd.Example, -1) {
+			found[strings.TrimSpace(match[1])] = true
+		}
+		for _, sub := range cmd.Commands() {
+			addExamples(sub)
+		}
+	}
+	addExamples(root())
+	if err != nil || len(found) < 30 || len(cures) < 8 {
+		t.Fatalf("found only %d commands and %d cures: %v", len(found), len(cures), err)
+	}
+	return slices.Sorted(maps.Keys(found)), cures
+}
+
+// cureArguments are the arguments that findings append to their cures at run time.
+var cureArguments = map[string]string{"TROUPE FORGET ": "NODE", "CONFIG SET maxclients ": "500"}

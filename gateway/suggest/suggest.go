@@ -1,0 +1,174 @@
+package suggest
+
+import (
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Target describes how a client reaches one node. The zero value adds no options.
+type Target struct {
+	Host   string
+	Port   int
+	Socket string // The path of a Unix socket, which replaces Host and Port.
+	User   string
+	// Password reports whether the node requires one. Commands prompt for it, because output must never contain it.
+	Password bool
+	TLS      bool
+	Files
+}
+
+// Files are the paths that a client needs for TLS. Any of them may be empty.
+type Files struct {
+	CACert, Cert, Key string
+	// Dir is a directory that holds all three. Troupe's own commands accept it in their place.
+	Dir string
+}
+
+// Troupe returns the command line that runs a subcommand of troupe against the target. The subcommand is inserted as
+// it is, so the caller quotes its arguments.
+func (t Target) Troupe(subcommand string) string {
+	options := t.options("--host", "--port", "--socket")
+	if t.Dir != "" {
+		options = append(options, "--tls-dir", t.Dir)
+	} else {
+		options = append(options, t.tlsOptions()...)
+	}
+	return appendQuoted("troupe "+subcommand, options)
+}
+
+// RedisCLI returns the command line that runs redis-cli with these arguments against the target.
+func (t Target) RedisCLI(args ...string) string {
+	return appendQuoted("redis-cli", slices.Concat(t.options("-h", "-p", "-s"), t.tlsOptions(), args))
+}
+
+// options returns the address and login options. Only the names of the address options differ between the programs.
+func (t Target) options(host, port, socket string) (options []string) {
+	switch {
+	case t.Socket != "":
+		options = []string{socket, t.Socket}
+	case t.Host != "":
+		options = []string{host, t.Host, port, strconv.Itoa(t.Port)}
+	}
+	if t.User != "" {
+		options = append(options, "--user", t.User)
+	}
+	if t.Password {
+		options = append(options, "--askpass")
+	}
+	return options
+}
+
+func (t Target) tlsOptions() []string {
+	if !t.TLS {
+		return nil
+	}
+	options := []string{"--tls"}
+	for _, file := range [][]string{{"--cacert", t.CACert}, {"--cert", t.Cert}, {"--key", t.Key}} {
+		if file[1] != "" {
+			options = append(options, file...)
+		}
+	}
+	return options
+}
+
+// subcommands maps the subcommands of the Redis command TROUPE to their equivalents on the command line.
+var subcommands = map[string]string{
+	"DRAIN": "cluster drain", "FORGET": "cluster forget", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
+	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import",
+}
+
+// Shell returns the command line that sends a Redis command to the target. It prefers troupe's own subcommands to
+// redis-cli, because they ask for confirmation and show progress.
+func (t Target) Shell(command string) string {
+	args := strings.Fields(command)
+	if len(args) < 2 || args[0] != "TROUPE" || subcommands[args[1]] == "" {
+		return t.RedisCLI(args...)
+	}
+	if args[1] == "IMPORT" && len(args) > 2 {
+		args[2] = strings.ToLower(args[2])
+	}
+	return t.Troupe(appendQuoted(subcommands[args[1]], args[2:]))
+}
+
+// remoteCommand matches a suggested command that connects to a node. It does not match the bare name of a command
+// that requires arguments, which only refers to that command.
+var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restore) [^`]+|top)`")
+
+// addressOption matches the first connection option of a command. Troupe places all the others after it.
+var addressOption = regexp.MustCompile(` --(?:host|port|socket) `)
+
+// Mentions reports whether text may contain a suggested command. It is a cheap test that avoids building a Target.
+func Mentions(text string) bool { return strings.Contains(text, "`troupe ") }
+
+// Complete adds the target's connection options to every suggested command in text that does not name a node yet.
+func (t Target) Complete(text string) string {
+	return rewrite(text, func(subcommand string) string {
+		if addressOption.MatchString(subcommand) || strings.HasSuffix(subcommand, "--help") {
+			return "troupe " + subcommand
+		}
+		return t.Troupe(subcommand)
+	})
+}
+
+// Strip removes the connection options that Complete has added. A client applies it to the messages of a node,
+// because the client knows better than the node how it reaches that node.
+func Strip(text string) string {
+	return rewrite(text, func(subcommand string) string { return "troupe " + addressOption.Split(subcommand, 2)[0] })
+}
+
+func rewrite(text string, replace func(subcommand string) string) string {
+	if !Mentions(text) {
+		return text
+	}
+	return remoteCommand.ReplaceAllStringFunc(text, func(match string) string {
+		return "`" + replace(strings.TrimPrefix(strings.Trim(match, "`"), "troupe ")) + "`"
+	})
+}
+
+// CompleteError is Complete for the text of an error. The result wraps err.
+func (t Target) CompleteError(err error) error {
+	if err == nil || !Mentions(err.Error()) {
+		return err
+	}
+	return &completedError{t.Complete(err.Error()), err}
+}
+
+type completedError struct {
+	text  string
+	cause error
+}
+
+func (e *completedError) Error() string { return e.text }
+func (e *completedError) Unwrap() error { return e.cause }
+
+// Join returns the command line that starts a node and adds it to a cluster, through the member that gossips at
+// host and gossipPort. Unless that member is on the loopback interface, the command has placeholders for the new
+// node's own address and certificates.
+func Join(cluster, host string, gossipPort int, options ...string) string {
+	options = append(options, "--cluster", cluster, "--join", net.JoinHostPort(host, strconv.Itoa(gossipPort)))
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		options = append(options, "--bind", "ADDRESS", "--tls-dir", "DIR")
+	}
+	return appendQuoted("troupe", options)
+}
+
+func appendQuoted(line string, args []string) string {
+	for _, arg := range args {
+		line += " " + Quote(arg)
+	}
+	return line
+}
+
+// literal matches an argument that a shell leaves as it is.
+var literal = regexp.MustCompile(`^[\w@%+=:,./~-]+$`)
+
+// Quote quotes an argument, if necessary, so that a shell reads it as one word.
+func Quote(arg string) string {
+	if literal.MatchString(arg) {
+		return arg
+	}
+	return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+}
