@@ -176,6 +176,9 @@ func (c *instance) Reply(out *reply.Writer, deferred []func()) {
 	if d, ticket, call := c.driver, c.ticket, c.call; done == nil {
 		done = func() { d.Done(ticket, call.Out.Buf) }
 	}
+	if beforeReply, send := c.coordinator.BeforeReply(), done; beforeReply != nil {
+		done = func() { beforeReply(send) }
+	}
 	c.call.Post(func() {
 		defer done()
 		for _, f := range deferred {

@@ -110,6 +110,5 @@ func (k *keeper) bringFunctions(ctx context.Context) error {
 			return fmt.Errorf("keep the libraries of functions of %s: %w", k.Path(), cmp.Or[error](err, catalog.StaleEpoch))
 		}
 	}
-	k.savedFunctions.Store(scripts.Functions().Version)
 	return nil
 }

@@ -217,9 +217,11 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.keeper.bringFunctions(ctx); err != nil {
 		return err
 	}
+	g.keeper.start(ctx)
 	if err := g.Server.Loaded(func() error { return g.open(cfg) }); err != nil {
 		return err
 	}
+	g.keeper.checkFiles()
 	if err := g.serveStreams(cfg); err != nil {
 		return err
 	}
@@ -229,7 +231,6 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		}
 	}
 	go g.tick(send)
-	g.keeper.start(ctx)
 	g.storage.links.in.Start()
 	return nil
 }
@@ -278,6 +279,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
 	g.Server.Shutdown, g.Server.Saves = g.shutdown, g.keeper
+	node.Env.Flushed = g.keeper.flushed
 	return g.startLoops(cfg)
 }
 
@@ -402,7 +404,7 @@ func (g *Gateway) beat(at time.Time, n int) {
 	if n%reapEvery == 0 {
 		g.storage.checkpoint(g.Node.Env.Shards, Load(g))
 		g.Server.ReapIdle(now)
-		g.keeper.due(at)
+		g.keeper.tick(at)
 	}
 }
 

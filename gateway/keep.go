@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,12 +58,19 @@ type keeper struct {
 	functions       *script.Functions               // of it
 	loaded, expired int                             // keys of it
 	reading         atomic.Pointer[session.Reading] // nil: it has not begun
+	// run names the period that begins if this node bootstraps the cluster or loads the file, and ancestors is the
+	// lineage of the file that it has loaded.
+	run       string
+	ancestors dump.Lineage
+	loads     bool // the node would load its file if it bootstrapped a cluster
+	// unloaded holds the files with data that the cluster has not loaded, as of the last checkFiles.
+	unloaded atomic.Pointer[[]dump.Stored]
 	// settings are the present ones.
 	settings atomic.Pointer[settings.Saving]
 }
 
 func newKeeper(g *Gateway, cfg Config) *keeper {
-	k := &keeper{g: g}
+	k := &keeper{g: g, run: strconv.FormatUint(rand.Uint64(), 16), loads: cfg.Dump.Read}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	if cfg.Dump.Dir != "" {
 		k.file = dump.NewFile(cfg.Dump.Dir, cfg.Dump.Name)
@@ -75,10 +84,17 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 	switch {
 	case epochs == nil && k.read != nil:
 		k.read.Close()
-		k.read, k.functions = nil, nil
+		k.read, k.functions, k.ancestors = nil, nil, nil
 		return false, nil
-	case epochs == nil || k.read != nil || k.file == nil || !cfg.Dump.Read || !k.g.storage.empty():
+	case epochs == nil || k.read != nil || k.file == nil || !k.g.storage.empty():
 		return k.read != nil, nil
+	case !cfg.Dump.Read:
+		if k.file.Exists() {
+			k.g.shutdown.tell(`%s is not loaded, because the node was started with --save "".`, k.file.Path())
+		}
+		return false, nil
+	case k.g.storage.dir == "" && hasLog(cfg.Dump.Dir):
+		return false, errLogIgnored(cfg.Dump.Dir)
 	}
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // of Redis 7, and of those before it
 		log := k.g.Server.Config.Value(setting)
@@ -93,6 +109,7 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 		cfg.Progress(fmt.Sprintf("reading %s, %d %%", cfg.Dump.Name, 100*read/max(of, 1)))
 	})
 	if err == nil {
+		k.ancestors = k.read.Lineage
 		err = k.readFunctions(cfg.Cluster != nil)
 	}
 	switch {
@@ -122,11 +139,24 @@ func (k *keeper) take() []*keyspace.Keyspace {
 	return data
 }
 
-// start begins to save keys, once the node serves.
+// start runs before the node serves clients. If the node has loaded its file, it tells the cluster that a new run has
+// begun and that nothing has changed since.
 func (k *keeper) start(ctx context.Context) {
-	if k.file != nil && len(k.file.Known()) > 0 {
-		k.publish(ctx, k.settings.Load().Last)
+	if k.file == nil {
+		return
 	}
+	if err := k.file.RemoveAbandoned(); err != nil {
+		k.g.log.Warn("cannot remove the temporary file of an interrupted save", "error", err)
+	}
+	if k.ancestors == nil && k.g.member != nil {
+		return
+	}
+	losses := int64(0)
+	if k.g.member != nil {
+		losses = sumOfLosses(k.g.member.Directory())
+	}
+	last := settings.Saved{Changes: k.g.Node.Env.Scripts.Functions().Version}
+	k.publish(ctx, append(k.lineageSetting(losses), settings.LastSave, last.String())...)
 }
 
 // stop ends what is under way. No other node can ask any more.
@@ -150,7 +180,6 @@ var errNoFolder = errors.New("this node has no folder for them")
 // last writes the keys of the cluster's last node, when that is to end. No client can change any from then on. If it
 // fails, the node goes on. If shards were lost with other nodes, the file with all of them stays, too.
 func (k *keeper) last(ctx context.Context) (err error) {
-	k.stopSaving()
 	awaitOpen(ctx, k.g)
 	var shards []*shard.Handle
 	for _, h := range k.g.Node.Env.Shards {
@@ -166,11 +195,13 @@ func (k *keeper) last(ctx context.Context) (err error) {
 	if err := shard.Seal(ctx, sealFor, shards); err != nil {
 		return err
 	}
+	k.stopSaving() // It has an older snapshot, and no later save can take one from sealed shards.
 	whole := len(shards) == len(k.g.Node.Env.Shards)
 	if !whole && empty(shards) {
 		return nil // another node has ended at the same time, and has saved all keys
 	}
-	keys, err := k.write(ctx, k.g.snapshots.Sealed(shards), whole, k.progress())
+	snap := k.g.snapshots.Sealed(shards)
+	keys, err := k.write(ctx, snap, k.sequence(snap), whole, k.progress())
 	if err == nil {
 		k.g.shutdown.tell("Saved %s to %s.", count(int64(keys), "key"), filepath.Base(k.file.Path()))
 	}

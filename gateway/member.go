@@ -110,13 +110,15 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		}
 		storage.Disk = &g.storage
 	}
+	initial := append(founding(cfg), foundingUsers(g.Server)...)
+	begins := func() []string { return slices.Concat(initial, g.keeper.lineageSetting(0)) }
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints:  directory.Endpoints{SlotsPort: g.at.slots.Port, Announced: settings.Announced(g.Server.Config)},
 		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, GossipKey: c.GossipKey, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
-		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: append(founding(cfg), foundingUsers(g.Server)...), Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
 	})

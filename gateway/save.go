@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/gateway/snapshot"
@@ -28,15 +29,17 @@ type saves struct {
 	took    time.Duration // the last one that did not fail
 	count   int
 	written atomic.Int64 // keys, by the one under way
-	others  uint64       // changes that the other nodes have counted, as of the last time that they were asked
-	// savedFunctions is the version of the libraries in the file.
-	savedFunctions atomic.Uint64
+
+	ticking atomic.Bool // tick is at work
+
+	flushing   sync.Mutex    // held during a save after FLUSHALL
+	flushSaves atomic.Uint64 // the number of such saves that have begun
 }
 
 // saving is a save under way.
 type saving struct {
 	began  time.Time
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	over   chan struct{}
 }
 
@@ -47,23 +50,24 @@ func (k *keeper) Begin(done func(error)) bool {
 	if k.running != nil {
 		return false
 	}
-	ctx, cancel := context.WithCancel(k.ctx)
+	ctx, cancel := context.WithCancelCause(k.ctx)
 	s := &saving{began: time.Now(), cancel: cancel, over: make(chan struct{})}
 	k.running = s
 	k.written.Store(0)
 	k.done.Go(func() {
-		changes, err := k.save(ctx)
-		k.ended(ctx, s, changes, err)
+		saved, err := k.save(ctx)
+		k.ended(ctx, s, saved, err)
+		cancel(nil)
 		done(err)
 	})
 	return true
 }
 
 // ended notes the end of a save, and tells the other nodes.
-func (k *keeper) ended(ctx context.Context, s *saving, changes uint64, err error) {
+func (k *keeper) ended(ctx context.Context, s *saving, saved settings.Saved, err error) {
 	last, why := k.settings.Load().Last, ""
 	if last.Failed = err != nil; err == nil {
-		last.At, last.Changes = s.began.Unix(), changes
+		last = saved
 	} else {
 		why = err.Error()
 	}
@@ -71,7 +75,7 @@ func (k *keeper) ended(ctx context.Context, s *saving, changes uint64, err error
 	case ctx.Err() != nil: // somebody did not want it any more
 	case errors.As(err, new(snapshot.UnavailableError)): // that is no reason to refuse writes to the others
 	default:
-		k.publish(ctx, last)
+		k.publish(ctx, settings.LastSave, last.String())
 	}
 	k.saves.mu.Lock()
 	defer k.saves.mu.Unlock()
@@ -110,55 +114,64 @@ func (k *keeper) runningSave() *saving {
 	return k.running
 }
 
+var errSuperseded = errors.New("the save was interrupted by FLUSHALL or a shutdown")
+
 // stopSaving ends a save that is under way.
 func (k *keeper) stopSaving() {
 	if s := k.runningSave(); s != nil {
-		s.cancel()
+		s.cancel(errSuperseded)
 		<-s.over
 	}
 }
 
-// save takes a snapshot of the cluster and writes it to the file. It returns the change counter of the snapshot.
-func (k *keeper) save(ctx context.Context) (changes uint64, err error) {
+// save takes a snapshot of the cluster and writes it to the file.
+func (k *keeper) save(ctx context.Context) (saved settings.Saved, err error) {
 	if n := k.missing(); n > 0 {
-		return 0, snapshot.UnavailableError{Cause: fmt.Errorf("%s not served", isOrAre(int64(n), "shard"))}
+		return saved, snapshot.UnavailableError{Cause: fmt.Errorf("%s not served", isOrAre(int64(n), "shard"))}
 	}
 	snap, err := k.g.snapshots.Take(ctx)
 	if err != nil {
-		return 0, err
+		return saved, err
 	}
 	defer snap.Close()
+	saved = settings.Saved{At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: k.sequence(snap)}
 	pace := dump.Pace{Load: Load(k.g)}
-	_, err = k.write(ctx, snap, true, func(keys int) {
+	_, err = k.write(ctx, snap, saved.Sequence, true, func(keys int) {
 		k.written.Store(int64(keys))
 		pace.Rest()
 	})
-	return snap.Changes, err
+	return saved, err
 }
 
-// write replaces the file with a snapshot, and returns the number of keys written. A snapshot that does not cover the
-// whole cluster is written under another name.
-func (k *keeper) write(ctx context.Context, snap *snapshot.Snapshot, whole bool, progress func(int)) (keys int, err error) {
+// sequence returns the position of a snapshot among those of the cluster.
+func (k *keeper) sequence(snap *snapshot.Snapshot) int64 {
+	return max(snap.Time.UnixMilli(), k.settings.Load().Last.Sequence+1)
+}
+
+// write saves a snapshot, and returns the number of keys written. A snapshot that does not cover the whole cluster
+// supersedes no other one, so it never replaces a file with data.
+func (k *keeper) write(
+	ctx context.Context, snap *snapshot.Snapshot, sequence int64, whole bool, progress func(keys int),
+) (keys int, err error) {
 	if k.file == nil {
 		return 0, errNoFolder
 	}
 	k.one.Lock()
 	defer k.one.Unlock()
-	if k.file.Know(k.settings.Load().Known...); !whole {
-		k.file.Forget()
+	current := k.lineage()
+	if !whole {
+		current = dump.Lineage{{Run: runName(k.run, sequence)}}
 	}
-	foreign, err := k.file.Write(ctx, func(out io.Writer) (err error) {
-		keys, err = snap.WriteRDB(ctx, out, snapshot.WriteOptions{Progress: progress})
+	recorded := slices.Clone(current)
+	recorded[len(recorded)-1].Sequence = sequence
+	before := k.file.Path()
+	preserved, err := k.file.Write(ctx, current, func(out io.Writer) (err error) {
+		keys, err = snap.WriteRDB(ctx, out, snapshot.WriteOptions{Lineage: recorded, Progress: progress})
 		return err
 	})
-	if err == nil {
-		k.savedFunctions.Store(snap.LibrariesVersion)
-	}
-	switch name := filepath.Base(k.file.Path()); {
-	case foreign != "" && whole:
-		k.g.shutdown.tell("%s is not of this cluster, so it stays as it is: the keys are in %s.", foreign, name)
-	case foreign != "":
-		k.g.shutdown.tell("%s stays as it is, as the cluster has lost shards since: what is left is in %s.", foreign, name)
+	if path := k.file.Path(); preserved != "" && path != before {
+		k.g.shutdown.tell("%s was not overwritten, because it holds data that this cluster does not have. The keys are in %s.",
+			preserved, filepath.Base(path))
 	}
 	return keys, err
 }
@@ -176,6 +189,9 @@ func (k *keeper) Status() session.SaveStatus {
 	last := k.settings.Load().Last
 	st := session.SaveStatus{
 		Changes: last.Changes, Failed: last.Failed, Loaded: k.loaded, Expired: k.expired, Done: k.written.Load(), Log: k.g.storage.status(),
+	}
+	if files := k.unloaded.Load(); files != nil && len(*files) > 0 {
+		st.Unloaded = &figures.SnapshotFile{Path: (*files)[0].Path, Modified: (*files)[0].Modified.UnixMilli()}
 	}
 	if r := k.reading.Load(); r != nil {
 		st.Reading = *r
@@ -199,45 +215,45 @@ func (k *keeper) Rewrite() bool {
 // retryAfter is how long save points wait after a save that has failed.
 const retryAfter = 5 * time.Second
 
-// due saves the keys if a save point wants that. It is called about once a second. Of the cluster's nodes that are up
-// the one with the lowest number does so.
-func (k *keeper) due(now time.Time) {
-	set, d := k.settings.Load(), k.g.Node.Env.Where.Load()
-	if k.file == nil || len(set.Points) == 0 || k.g.Server.Fenced() || k.missing() > 0 || slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		return m.Takes() && m.Number < d.Self
-	}) {
+// tick is called about once a second. It checks the files and the save points in the background, because both may wait.
+func (k *keeper) tick(now time.Time) {
+	if k.file == nil || !k.ticking.CompareAndSwap(false, true) {
 		return
+	}
+	k.done.Go(func() {
+		defer k.ticking.Store(false)
+		if k.checkFiles(); k.due(now) {
+			k.Begin(func(error) {})
+		}
+	})
+}
+
+// due reports whether a save point requires this node to save. Of the nodes that are up, the one with the lowest number
+// is responsible.
+func (k *keeper) due(now time.Time) bool {
+	set, d := k.settings.Load(), k.g.Node.Env.Where.Load()
+	lower := func(m directory.Member) bool { return m.Takes() && m.Number < d.Self }
+	if k.g.Server.Fenced() || k.missing() > 0 || slices.ContainsFunc(d.Members, lower) {
+		return false
 	}
 	k.saves.mu.Lock()
 	waits := k.running != nil || k.why != "" && now.Sub(k.tried) < retryAfter
-	changes := k.others
 	k.saves.mu.Unlock()
-	if waits {
-		return
-	}
 	since := k.g.Server.Started
 	if set.Last.At != 0 {
 		since = time.Unix(set.Last.At, 0)
 	}
-	changes = changesSince(changes+k.changes(), set.Last.Changes)
-	changes += changesSince(k.g.Node.Env.Scripts.Functions().Version, k.savedFunctions.Load())
-	elapsed := false
+	needed := uint64(math.MaxUint64)
 	for _, p := range set.Points {
-		if now.Sub(since) <= time.Duration(p.Seconds)*time.Second {
-			continue
-		}
-		if elapsed = true; changes >= uint64(max(p.Changes, 1)) {
-			k.Begin(func(error) {})
-			return
+		if now.Sub(since) > time.Duration(p.Seconds)*time.Second {
+			needed = min(needed, uint64(max(p.Changes, 1)))
 		}
 	}
-	if elapsed {
-		k.askChanges(func(sum uint64) {
-			k.saves.mu.Lock()
-			defer k.saves.mu.Unlock()
-			k.others = sum
-		})
+	if waits || needed == math.MaxUint64 {
+		return false
 	}
+	changes := k.changes() + k.changesOfOthers() + k.g.Node.Env.Scripts.Functions().Version
+	return changesSince(changes, set.Last.Changes) >= needed
 }
 
 // changesSince returns how many changes there were since a save. Shards that have come from a disk count anew.
@@ -248,28 +264,16 @@ func changesSince(now, saved uint64) uint64 {
 	return now - saved
 }
 
-const (
-	// maxKnown is how many files the cluster knows.
-	maxKnown = 16
-	// publishFor is how long the catalog is waited for.
-	publishFor = 5 * time.Second
-)
+// publishFor is how long the catalog is waited for.
+const publishFor = 5 * time.Second
 
-// publish tells all nodes when the keys were saved last, and which files the cluster has read and written, so that any
-// of them may replace these.
-func (k *keeper) publish(ctx context.Context, last settings.Saved) {
-	known := slices.Clone(k.settings.Load().Known)
-	for _, s := range k.file.Known() {
-		if !slices.Contains(known, s) {
-			known = append(known, s)
-		}
-	}
-	pairs := []string{settings.KnownDumps, strings.Join(known[max(0, len(known)-maxKnown):], " "), settings.LastSave, fmt.Sprint(last)}
+// publish stores settings about saves, given as pairs of name and value, in the catalog and on this node.
+func (k *keeper) publish(ctx context.Context, pairs ...string) {
 	if m := k.g.member; m != nil {
 		ctx, cancel := context.WithTimeout(ctx, publishFor)
 		defer cancel()
 		if err := m.SetSettings(ctx, pairs...); err != nil {
-			k.g.log.Warn("other nodes do not know that the keys were saved", "file", k.file.Path(), "error", err)
+			k.g.log.Warn("other nodes do not know that the keys were saved", "file", k.Path(), "error", err)
 		}
 	}
 	if err := k.g.Server.Config.Adopt(pairs); err != nil { // others do so soon

@@ -3,9 +3,13 @@ package gateway
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
+	"sync"
 
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
 )
 
 // topicSave is the topic of requests between nodes about saves. A request is one of the bytes below.
@@ -14,16 +18,30 @@ const topicSave peer.Topic = 'S'
 const (
 	// askChanges requests the sum of the change counters of a node's shards, as 8 bytes in little-endian order.
 	askChanges = iota
+	// askFlushed tells a node that FLUSHALL has run. It responds when its file no longer holds the deleted keys.
+	askFlushed
 )
 
 var errSaveRequest = errors.New("malformed request about a save")
 
 // hear answers a request of another node. It runs on an event loop.
 func (k *keeper) hear(_ directory.Number, request []byte, answer func([]byte)) error {
-	if answer == nil || len(request) != 1 || request[0] != askChanges {
+	if answer == nil || len(request) != 1 {
 		return errSaveRequest
 	}
-	answer(binary.LittleEndian.AppendUint64(nil, k.changes()))
+	switch request[0] {
+	case askChanges:
+		answer(binary.LittleEndian.AppendUint64(nil, k.changes()))
+	case askFlushed:
+		k.done.Go(func() {
+			if k.wants() && (k.runningSave() != nil || k.file.Exists()) {
+				k.saveAfterFlush()
+			}
+			answer([]byte{askFlushed})
+		})
+	default:
+		return errSaveRequest
+	}
 	return nil
 }
 
@@ -39,22 +57,65 @@ func (k *keeper) missing() (n int) {
 	return n
 }
 
-// askChanges asks the other nodes for their change counters in the background, and passes the sum to then.
-func (k *keeper) askChanges(then func(sum uint64)) {
-	others := k.g.Server.Others()
-	if len(others) == 0 {
-		return
+// askOthers sends a request to all other nodes that are not suspected to be down. It returns their responses, which are
+// nil for nodes that did not respond in time.
+func (k *keeper) askOthers(request byte) [][]byte {
+	others := slices.DeleteFunc(k.g.Server.Others(), k.g.streams.Suspected)
+	answers := make([][]byte, len(others))
+	var asking sync.WaitGroup
+	for i, n := range others {
+		asking.Go(func() { answers[i], _ = peer.Await(k.ctx, k.g.streams, n, topicSave, []byte{request}) })
 	}
-	k.done.Go(func() {
-		sum := uint64(0)
-		for _, n := range others {
-			answer, err := peer.Await(k.ctx, k.g.streams, n, topicSave, []byte{askChanges})
-			if err == nil && len(answer) == 8 {
-				sum += binary.LittleEndian.Uint64(answer)
+	asking.Wait()
+	return answers
+}
+
+// flushed implements saga.Env.Flushed. With save points, Redis replaces its file before it replies to FLUSHALL, so that
+// a crash cannot bring the keys back. Any node may have a file here, and any node may be the first to start after a
+// crash, so all nodes that have a file replace it.
+func (k *keeper) flushed(call *saga.Call) (beforeReply func(done func())) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleMaster) {
+		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
+	}
+	if !k.wants() && len(k.g.Server.Others()) == 0 {
+		return nil
+	}
+	return func(done func()) {
+		k.done.Go(func() {
+			defer done()
+			var own sync.WaitGroup
+			if k.wants() {
+				own.Go(k.saveAfterFlush)
 			}
+			answers := k.askOthers(askFlushed)
+			if slices.ContainsFunc(answers, func(a []byte) bool { return a == nil }) && k.wants() && k.ctx.Err() == nil {
+				k.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
+			}
+			own.Wait()
+		})
+	}
+}
+
+// saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. A failure
+// is logged and reported like that of any other save.
+func (k *keeper) saveAfterFlush() {
+	begun := k.flushSaves.Load()
+	k.flushing.Lock()
+	defer k.flushing.Unlock()
+	if k.flushSaves.CompareAndSwap(begun, begun+1) { // Otherwise a save has begun and ended since this call.
+		k.stopSaving()
+		_ = k.now(k.ctx)
+	}
+}
+
+// changesOfOthers returns the sum of the change counters of the other nodes that respond.
+func (k *keeper) changesOfOthers() (sum uint64) {
+	for _, answer := range k.askOthers(askChanges) {
+		if len(answer) == 8 {
+			sum += binary.LittleEndian.Uint64(answer)
 		}
-		then(sum)
-	})
+	}
+	return sum
 }
 
 // changes returns the sum of the change counters of this node's shards, as of their last tick.

@@ -56,6 +56,7 @@ type handover struct {
 // ask adds what another one wants.
 func (h *handover) ask(o session.ShutdownOptions) {
 	h.asked.Force = h.asked.Force || o.Force
+	h.asked.Now = h.asked.Now || o.Now
 	h.asked.Unsaved = h.asked.Unsaved || o.Unsaved
 	if o.Save || o.NoSave {
 		h.asked.Save, h.asked.NoSave = o.Save, o.NoSave
@@ -65,7 +66,10 @@ func (h *handover) ask(o session.ShutdownOptions) {
 // saveError tells that the keys could not be saved.
 type saveError struct{ error }
 
-var errAborted = errors.New("it was aborted")
+var (
+	errAborted    = errors.New("it was aborted")
+	errNoHandover = errors.New("SHUTDOWN NOW skips the handover")
+)
 
 const (
 	// errShutdown is Redis's for clients whose SHUTDOWN was aborted.
@@ -156,7 +160,7 @@ func (s *shutdown) Begin(o session.ShutdownOptions, failed func(reply.Error)) {
 	switch h := s.current; {
 	case s.ended:
 		return
-	case o.Now && (o.NoSave || s.member != nil && len(s.member.Directory().Members) > 1):
+	case o.Now && !o.Save && (o.NoSave || s.member != nil && len(s.member.Directory().Members) > 1):
 		s.end()
 		return
 	case h == nil:
@@ -235,13 +239,26 @@ func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int
 		return 0, s.bow(ctx, m)
 	}
 	others := m != nil && len(m.Directory().Members) > 1
-	if s.asked(h).Save && (others || s.g.storage.dir != "") {
-		if err := s.g.keeper.now(ctx); err != nil {
+	if s.asked(h).Save && others {
+		if err := s.g.keeper.now(ctx); err != nil && s.asked(h).Unsaved {
+			s.tell("The keys could not be saved to %s (%v). The shutdown continues, because it is forced.", s.g.keeper.Path(), err)
+		} else if err != nil {
 			return 0, saveError{err}
 		}
 	}
 	asked := s.asked(h)
-	saves := !asked.NoSave && (asked.Save || s.g.keeper.wants()) && s.g.storage.dir == ""
+	if asked.Now && others {
+		return 0, errNoHandover
+	}
+	saves := !asked.NoSave && (asked.Save || s.g.keeper.wants())
+	if saves && !others && s.g.storage.dir != "" { // Like Redis, it brings the file up to date even though it has a log.
+		if err := s.g.keeper.last(ctx); err != nil && !asked.Unsaved {
+			return 0, saveError{err}
+		} else if err != nil {
+			s.tell("The keys could not be saved to %s (%v), but they are in the log.", s.g.keeper.Path(), err)
+		}
+	}
+	saves = saves && s.g.storage.dir == ""
 	if err = catalog.NobodyLeft; m != nil {
 		shards = m.Owned()
 		if err = s.rest(ctx, m); !errors.Is(err, errRests) && !errors.Is(err, cluster.ErrKept) {
@@ -281,7 +298,7 @@ func (s *shutdown) goesOn(ctx context.Context, h *handover, shards int, err erro
 		s.tell("Handed %s to the other nodes, until this one is started again: nothing was lost.", count(int64(shards), "shard"))
 	case errors.Is(err, cluster.ErrKept):
 		s.tell("What this node has is on its disk (%s), and is served again when it is started again.", count(s.g.keys(), "key"))
-	case errors.Is(err, catalog.NobodyLeft), errors.Is(err, errWitness):
+	case errors.Is(err, catalog.NobodyLeft), errors.Is(err, errWitness), errors.Is(err, errNoHandover):
 	case errors.Is(context.Cause(ctx), errAborted):
 		s.tell("The shutdown was aborted: this node goes on, with the shards that it still has.")
 		h.stays = true

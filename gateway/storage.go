@@ -79,8 +79,7 @@ func (s *storage) open(cfg *Config) error {
 		if _, err := os.Stat(filepath.Join(cfg.Cluster.Dir, dataDir)); err == nil && cfg.Cluster.Witness {
 			return fmt.Errorf("--dir %s has keys, which a witness does not keep: give it a folder of its own", cfg.Cluster.Dir)
 		} else if err == nil {
-			return fmt.Errorf("%s has keys that --appendonly no would leave out: start without that, or move %s away",
-				cfg.Cluster.Dir, filepath.Join(cfg.Cluster.Dir, dataDir))
+			return errLogIgnored(cfg.Cluster.Dir)
 		}
 	}
 	text, delayed := os.LookupEnv(delayVariable)
@@ -99,6 +98,15 @@ func (s *storage) open(cfg *Config) error {
 	}
 	s.end = s.log.Delay(delay)
 	return nil
+}
+
+// hasLog reports whether a node with appendonly yes has stored its data in dir.
+func hasLog(dir string) bool { return persist.Exists(filepath.Join(dir, dataDir)) }
+
+// errLogIgnored refuses to start without the append-only log in dir, because any snapshot file beside it may be older.
+func errLogIgnored(dir string) error {
+	return fmt.Errorf("%s has keys that --appendonly no would leave out: start with --appendonly yes. "+
+		"To turn the log off, stop that node with SHUTDOWN SAVE and move %s away", dir, filepath.Join(dir, dataDir))
 }
 
 // restore reads what the last process has left in the directory, and starts to write there. progress gets texts for

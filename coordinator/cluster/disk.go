@@ -112,7 +112,7 @@ func orphan(c *Cluster) bool {
 // are those that it was started with.
 func rebuild(c *Cluster) error {
 	data, at := kept(c), time.Now().UnixMilli()
-	found := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.Begins)...)
+	found := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.initialSettings())...)
 	r, err := c.raft().Refound(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
 			var next *catalog.State

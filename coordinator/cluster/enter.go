@@ -149,7 +149,7 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 		if c.clusterID() != "" {
 			return nil // it is carried out
 		}
-		all := slices.Concat(settings, c.o.Begins)
+		all := slices.Concat(settings, c.o.initialSettings())
 		r, err := c.proposeHere(ctx, catalog.NewBootstrap(newID(), c.o.Cluster, c.o.Shards, c.me(), at, all...))
 		return errors.Join(err, r.Err())
 	}

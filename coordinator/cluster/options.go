@@ -82,13 +82,21 @@ type Founding struct {
 	// Settings are pairs of name and value. A cluster that this node joins must have them, too: else Start
 	// returns catalog.SettingDiffers or SettingMissing.
 	Settings []string
-	// Begins are further settings of a cluster that this node founds. One that it joins has its own.
-	Begins []string
+	// Begins returns further settings of a cluster that this node bootstraps. It is called after Prepare, and may be nil.
+	Begins func() []string
 	// Prepare is called before this node founds a cluster, while other nodes wait for that, or comes back to one in
 	// which it is alone, with nothing on its Disk. epochs are those of the shards, and it tells whether they begin with
 	// data that it has. It is also called before the node joins others, without epochs. If it fails, so does Start.
 	// nil: there is nothing to prepare.
 	Prepare func(ctx context.Context, epochs []uint64) (brought bool, err error)
+}
+
+// initialSettings returns the result of Begins.
+func (f *Founding) initialSettings() []string {
+	if f.Begins == nil {
+		return nil
+	}
+	return f.Begins()
 }
 
 // Hooks are called when the catalog changes. Each is called from one goroutine at a time. Any of them may be nil.

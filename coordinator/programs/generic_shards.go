@@ -161,6 +161,11 @@ func flush(step string) saga.Program {
 			t.Out.Error(reply.ErrSyntax)
 			return
 		}
+		if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Row == &flushallRow {
+			if beforeReply := flushed(t.Call); beforeReply != nil {
+				t.HoldReply(beforeReply)
+			}
+		}
 		doAll(t, step)
 		emptied(t)
 		t.Out.OK()

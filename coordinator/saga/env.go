@@ -71,6 +71,9 @@ type outside struct {
 	Monitored atomic.Bool
 	// Emptied tells clients to forget all copies, as databases were emptied or exchanged. It may be nil.
 	Emptied func()
+	// Flushed is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil if the reply
+	// need not wait. It may be nil.
+	Flushed func(*Call) (beforeReply func(done func()))
 }
 
 // registry has what the package knows of commands. Its slices are by command.Info.ID.

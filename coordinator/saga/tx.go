@@ -167,7 +167,8 @@ type Tx struct {
 	env  *Env
 	exec executor
 	buffers
-	deferred []func()
+	deferred    []func()
+	beforeReply func(done func()) // see HoldReply
 	scripting
 	then Queued // see Then
 }
@@ -325,6 +326,20 @@ func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.then = Queued{cmd, args}
 
 // Defer makes f run once the saga is committed. It is for effects that cannot be undone.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
+
+// HoldReply makes the reply wait: once the saga is committed, beforeReply is called, and the reply is sent when it calls
+// done. beforeReply must not block. A call on an event loop cannot wait, so it is undone and runs again as an actor.
+func (t *Tx) HoldReply(beforeReply func(done func())) {
+	if t.exec.hurried() {
+		panic(escalate{})
+	}
+	t.beforeReply = beforeReply
+	t.Defer(func() {}) // A call with deferred functions is never batched, and its reply takes the path that can wait.
+}
+
+// BeforeReply returns what the program has passed to HoldReply, or nil. It is valid during a Port.Reply that has deferred
+// functions.
+func (c *Coordinator) BeforeReply() func(done func()) { return c.run.tx.beforeReply }
 
 // SumReplies adds up replies that are integers.
 func SumReplies(steps []Step) (sum int64) {

@@ -18,7 +18,7 @@ var noReplID = strings.Repeat("0", 40)
 // persistenceSection shows changes since the last save of any node, and this node's saves and log.
 func persistenceSection(w *report) {
 	st := w.srv.Saves.Status()
-	changes := w.figures.Changes
+	changes := w.figures.Changes + w.srv.Env.Scripts.Functions().Version
 	if changes >= st.Changes { // else shards count anew, as their nodes have come back
 		changes -= st.Changes
 	}

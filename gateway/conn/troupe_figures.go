@@ -151,7 +151,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
-		Ways: figures.Ways{CertEnds: s.CertEnds.Load(), Unreached: unreached(srv)},
+		Unloaded: saves.Unloaded,
+		Ways:     figures.Ways{CertEnds: s.CertEnds.Load(), Unreached: unreached(srv)},
 	}
 }
 

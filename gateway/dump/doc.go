@@ -1,6 +1,5 @@
-// Package dump keeps the keys of a cluster in Redis's own file, dump.rdb. A Store writes it: at the end of a
-// cluster's last node, when a client asks for it, and after so many changes. Read reads it, for the node that
-// founds a cluster.
+// Package dump reads and writes Redis's snapshot file, dump.rdb. Package snapshot decides what goes into the file. Read
+// loads it for the node that bootstraps a cluster.
 //
-// A file that the cluster has neither read nor written is never replaced: see File.
+// A file with data that the cluster has not loaded is never replaced: see File and Lineage.
 package dump

@@ -69,16 +69,16 @@ func TestFileStays(t *testing.T) {
 			return err
 		}
 	}
-	if _, err := f.Write(t.Context(), text("first", nil)); err != nil {
+	if _, err := f.Write(t.Context(), nil, text("first", nil)); err != nil {
 		t.Fatal(err)
 	}
 	failed := errors.New("failed")
-	if _, err := f.Write(t.Context(), text("second", failed)); !errors.Is(err, failed) {
+	if _, err := f.Write(t.Context(), nil, text("second", failed)); !errors.Is(err, failed) {
 		t.Errorf("a write that fails: %v", err)
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	if _, err := f.Write(ended, text("third", nil)); !errors.Is(err, context.Canceled) {
+	if _, err := f.Write(ended, nil, text("third", nil)); !errors.Is(err, context.Canceled) {
 		t.Errorf("a write that is not wanted: %v", err)
 	}
 	if got, err := os.ReadFile(filepath.Join(dir, "dump.rdb")); string(got) != "first" {

@@ -9,115 +9,148 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
+
+	"github.com/troupedb/troupe/shard/disk"
 )
 
-// File is the file in which a node keeps the keys of its cluster. It replaces only what the cluster has read or
-// written. If another file has the name it stays, and File takes the next name that is free. It is safe for concurrent
-// use, but for Write, of which there may be one at a time.
+// File is the file in which a node saves the keys of its cluster. It never replaces a file with data that the cluster
+// has not loaded. If such a file has the configured name, File uses the first free one of dump-1.rdb, dump-2.rdb and so
+// on. It is safe for concurrent use, except that calls of Write must not overlap.
 type File struct {
-	dir string
+	dir, name string
 
-	mu   sync.Mutex
-	name string
-	// known has the stamps of files that may be replaced.
-	known []string
+	mu      sync.Mutex
+	written string            // the path of the last write
+	stored  map[string]Stored // caches describe, by path; it has at most maxNames entries
 }
 
-// maxNames is how many names File tries.
-const maxNames = 1000
+const (
+	// maxNames is how many names File tries.
+	maxNames = 1000
+	// tempPattern names a file that is being written. The writer holds a lock on it.
+	tempPattern = "troupe-temp-*.rdb"
+)
 
-// NewFile returns the file of this name in a folder.
-func NewFile(dir, name string) *File { return &File{dir: dir, name: name} }
+// NewFile returns the file of this name in a directory.
+func NewFile(dir, name string) *File {
+	f := &File{dir: dir, name: name, stored: map[string]Stored{}}
+	f.written = f.path(0)
+	return f
+}
 
-// Path returns where the file is, or will be.
+// Path returns the path of the last write or, before the first one, the configured path.
 func (f *File) Path() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.path()
+	return f.written
 }
 
-func (f *File) path() string { return filepath.Join(f.dir, f.name) }
-
-// Stamp tells a file from others, and from what it is after a change.
-func Stamp(info fs.FileInfo) string {
-	return fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())
+// path returns the n-th path that File tries.
+func (f *File) path(n int) string {
+	if n == 0 {
+		return filepath.Join(f.dir, f.name)
+	}
+	extension := filepath.Ext(f.name)
+	return filepath.Join(f.dir, fmt.Sprintf("%s-%d%s", strings.TrimSuffix(f.name, extension), n, extension))
 }
 
-// Know says that the cluster has read or written files with these stamps.
-func (f *File) Know(stamps ...string) {
+// inspect describes the file at a path.
+func (f *File) inspect(path string) (Stored, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Stored{}, err
+	}
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, s := range stamps {
-		if !slices.Contains(f.known, s) {
-			f.known = append(f.known, s)
+	s := f.stored[path]
+	f.mu.Unlock()
+	if s.stamp != stamp(info) || s.lineage == nil {
+		s = describe(path, info)
+		f.mu.Lock()
+		f.stored[path] = s
+		f.mu.Unlock()
+	}
+	return s, nil
+}
+
+// Exists reports whether there is a file at Path.
+func (f *File) Exists() bool {
+	_, err := os.Stat(f.Path())
+	return err == nil
+}
+
+// Unloaded returns the snapshot files in the directory that hold data which did not go into the given lineage.
+func (f *File) Unloaded(current Lineage) (found []Stored) {
+	for n := range maxNames {
+		s, err := f.inspect(f.path(n))
+		if err != nil && n > 0 {
+			break
+		}
+		if err == nil && (n == 0 || s.own) && !s.obsolete(current) {
+			found = append(found, s)
 		}
 	}
+	return found
 }
 
-// Forget makes all files foreign.
-func (f *File) Forget() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.known = nil
-}
-
-// Known returns the stamps that were given to Know, and those of files that were written.
-func (f *File) Known() []string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return slices.Clone(f.known)
-}
-
-// free tells whether a file may be written under the present name. The caller holds the mutex.
-func (f *File) free() (bool, error) {
-	now, err := os.Lstat(f.path())
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
-	return err == nil && slices.Contains(f.known, Stamp(now)), err
-}
-
-// settle takes another name if a foreign file has the present one, and returns that file's path.
-func (f *File) settle() (foreign string, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	first := f.name
-	kind := filepath.Ext(first)
-	for i := 1; i <= maxNames; i++ {
-		free, err := f.free()
-		if free || err != nil {
-			return foreign, err
+// target returns the first path that is free, or whose file is obsolete.
+func (f *File) target(current Lineage) (string, error) {
+	for n := range maxNames {
+		switch s, err := f.inspect(f.path(n)); {
+		case errors.Is(err, fs.ErrNotExist), err == nil && (n == 0 || s.own) && s.obsolete(current):
+			return f.path(n), nil
+		case err != nil:
+			return "", err
 		}
-		foreign = filepath.Join(f.dir, first)
-		f.name = fmt.Sprintf("%s-%d%s", strings.TrimSuffix(first, kind), i, kind)
 	}
-	return foreign, fmt.Errorf("%s and the %d names after it are taken", foreign, maxNames)
+	return "", fmt.Errorf("%s and the %d names after it are taken", f.path(0), maxNames)
 }
 
-// Write replaces the file by what write writes. Until all of that is safe on the disk the old file stays. foreign is
-// the path of a file that had the name, and stays.
-func (f *File) Write(ctx context.Context, write func(io.Writer) error) (foreign string, err error) {
-	temp, err := os.CreateTemp(f.dir, "temp-*.rdb")
+// Write saves what write produces, which is data with the given lineage. The old file stays until the new one is
+// durable. If the file with the configured name had to be preserved, Write returns its path.
+func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer) error) (preserved string, err error) {
+	temp, err := os.CreateTemp(f.dir, tempPattern)
 	if err != nil {
 		return "", err
 	}
+	defer temp.Close()           // fill has synced it
 	defer os.Remove(temp.Name()) // it has another name by then, if all went well
-	err = fill(temp, write)
-	written, statErr := temp.Stat()
-	if err = errors.Join(err, statErr, temp.Close(), ctx.Err()); err != nil {
+	_ = disk.Lock(temp)          // Where files cannot be locked, RemoveAbandoned removes none.
+	if err := errors.Join(fill(temp, write), ctx.Err()); err != nil {
 		return "", err
 	}
-	if foreign, err = f.settle(); err != nil {
-		return foreign, err
+	path, err := f.target(current)
+	if err != nil {
+		return "", err
 	}
-	if err := os.Rename(temp.Name(), f.Path()); err != nil {
-		return foreign, err
+	if err := os.Rename(temp.Name(), path); err != nil {
+		return "", err
 	}
-	f.Know(Stamp(written))
-	return foreign, syncFolder(f.dir)
+	f.mu.Lock()
+	f.written = path
+	f.mu.Unlock()
+	if path != f.path(0) {
+		preserved = f.path(0)
+	}
+	return preserved, syncFolder(f.dir)
+}
+
+// RemoveAbandoned removes the temporary files of saves that a crash has interrupted. It leaves those that another node
+// in the same directory is writing.
+func (f *File) RemoveAbandoned() (err error) {
+	names, _ := fs.Glob(os.DirFS(f.dir), tempPattern) // The only error is a malformed pattern.
+	for _, name := range names {
+		temp, openErr := os.Open(filepath.Join(f.dir, name))
+		if openErr != nil {
+			continue // It was just renamed, or belongs to another user.
+		}
+		if disk.Lock(temp) == nil {
+			err = errors.Join(err, os.Remove(temp.Name()))
+		}
+		temp.Close()
+	}
+	return err
 }
 
 // Redis's files can be read by all users of the machine, as far as the process's mask lets them.

@@ -26,8 +26,8 @@ var errTwice = errors.New("a key is there twice")
 // Content is what was read of a file.
 type Content struct {
 	*rdb.Summary
-	Shards []*keyspace.Keyspace
-	Stamp  string // of the file
+	Shards  []*keyspace.Keyspace
+	Lineage Lineage // set by ReadFile
 }
 
 // Close gives up what was read.
@@ -42,7 +42,7 @@ func (c *Content) Close() {
 // ReadFile reads the file whole, for a cluster with so many shards. progress, which may be nil, is told now and then
 // how much was read, in bytes, and of how much.
 func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, progress func(read, of int64)) (*Content, error) {
-	in, err := os.Open(f.Path())
+	in, err := os.Open(f.path(0))
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +55,12 @@ func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, pro
 	if err != nil {
 		return nil, err
 	}
-	c.Stamp = Stamp(was)
-	if now, err := os.Stat(f.Path()); err != nil || Stamp(now) != c.Stamp {
+	now, err := f.inspect(f.path(0))
+	if err != nil || now.stamp != stamp(was) {
 		c.Close()
 		return nil, errors.Join(ErrChanged, err)
 	}
-	f.Know(c.Stamp)
+	c.Lineage = now.lineage
 	return c, nil
 }
 

@@ -38,6 +38,13 @@ func NewWriter(out io.Writer, version string, compress bool) *Writer {
 	return w
 }
 
+// Lineage records the lineage of the data, unless it is empty. It must be called before Libraries and Add.
+func (w *Writer) Lineage(l Lineage) {
+	if len(l) > 0 {
+		w.file.Aux(lineageProperty, l.String())
+	}
+}
+
 // Libraries writes the code of libraries of functions. It must be called before Add.
 func (w *Writer) Libraries(codes []string) { w.file.Libraries(codes) }
 

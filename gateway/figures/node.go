@@ -36,6 +36,15 @@ type Vitals struct {
 	Largest    Big     `json:"largest"` // key, as of a survey in the last minutes
 	Silence    string  `json:"silence"` // the setting alert-silence
 	Hot        float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
+
+	// Unloaded is a snapshot file on the node with data that the cluster has not loaded, or nil.
+	Unloaded *SnapshotFile `json:"unloaded_snapshot,omitempty"`
+}
+
+// SnapshotFile is an RDB file on a node.
+type SnapshotFile struct {
+	Path     string `json:"path"`
+	Modified int64  `json:"modified"` // Unix milliseconds
 }
 
 // Ways are how a node gets to the others.

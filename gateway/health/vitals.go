@@ -133,6 +133,19 @@ func saveFailed(p *patient) *Finding {
 		"The log says why. With save points and stop-writes-on-bgsave-error, writes are refused until a save succeeds.").cured("Save again", "BGSAVE")
 }
 
+// snapshotNotLoaded reports a snapshot file with data that the cluster does not have. Typically the cluster was started
+// on another node than the one that saved last.
+func snapshotNotLoaded(p *patient) *Finding {
+	file := p.Vitals.Unloaded
+	if file == nil {
+		return nil
+	}
+	return warning("snapshot_not_loaded", p.name+" has a snapshot with data that the cluster has not loaded.",
+		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be overwritten. "+
+			"If you need its data, load it with troupe import on that machine, which replaces all keys. "+
+			"Then move the file out of that directory.", file.Path, time.UnixMilli(file.Modified).UTC().Format(time.RFC3339)))
+}
+
 func certificate(p *patient) *Finding {
 	left := p.Vitals.CertEnds - p.At
 	if p.Vitals.CertEnds == 0 || left > certSoon.Milliseconds() {

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/settings/conf"
 	"github.com/troupedb/troupe/shard/command"
@@ -222,10 +223,12 @@ type SaveStatus struct {
 	Took    time.Duration // the last one of this node, -1: there was none
 	Count   int           // of this node
 	Done    int64         // keys that the one under way has written
-	Reading Reading
-	Log     LogStatus
-	Loaded  int // keys that were read when the node founded its cluster
-	Expired int // keys that were not, as their time had come
+	// Unloaded is a snapshot file on this node with data that the cluster has not loaded, or nil.
+	Unloaded *figures.SnapshotFile
+	Reading  Reading
+	Log      LogStatus
+	Loaded   int // keys that were read when the node founded its cluster
+	Expired  int // keys that were not, as their time had come
 }
 
 // Shutdown ends the node, after it has moved its shards to others.

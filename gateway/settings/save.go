@@ -16,7 +16,7 @@ type Saving struct {
 	Points     []SavePoint
 	StopWrites bool // stop-writes-on-bgsave-error
 	Log        LogSettings
-	Known      []string // see KnownDumps
+	Lineage    string // see SnapshotLineage
 	Last       Saved
 }
 
@@ -33,16 +33,19 @@ type LogSettings struct {
 
 // Saved tells of the last time that a node of the cluster has saved all keys.
 type Saved struct {
-	At      int64  // Unix seconds, 0: never
-	Changes uint64 // that all shards had counted by then
-	Failed  bool   // it was tried again since, in vain
+	At       int64  // Unix seconds, 0: never
+	Changes  uint64 // the sum of the shards' change counters and the version of the function libraries
+	Sequence int64  // orders the snapshots of the cluster, even if the clocks of its nodes disagree
+	Failed   bool   // it was tried again since, in vain
 }
 
-func (s Saved) String() string { return fmt.Sprintf("%d %d %t", s.At, s.Changes, s.Failed) }
+func (s Saved) String() string {
+	return fmt.Sprintf("%d %d %d %t", s.At, s.Changes, s.Sequence, s.Failed)
+}
 
 // readSaved reads what String has written.
 func readSaved(text string) (s Saved) {
-	_, _ = fmt.Sscanf(text, "%d %d %t", &s.At, &s.Changes, &s.Failed) // nothing: it was never saved
+	_, _ = fmt.Sscanf(text, "%d %d %d %t", &s.At, &s.Changes, &s.Sequence, &s.Failed) // nothing: it was never saved
 	return s
 }
 
@@ -50,7 +53,7 @@ func (s *Store) saving() *Saving {
 	points, _ := SavePoints(s.text("save"))
 	return &Saving{
 		Points: points, StopWrites: s.on("stop-writes-on-bgsave-error"),
-		Known: strings.Fields(s.text(KnownDumps)), Last: readSaved(s.text(LastSave)),
+		Lineage: s.text(SnapshotLineage), Last: readSaved(s.text(LastSave)),
 		Log: LogSettings{
 			Sync: s.text("appendfsync"), Growth: s.number("auto-aof-rewrite-percentage"), Least: s.number("auto-aof-rewrite-min-size"),
 		},

@@ -51,8 +51,8 @@ const (
 
 // Names of settings that nodes tell each other.
 const (
-	KnownDumps = "known-dumps"
-	LastSave   = "last-save" // as Saved.String writes it
+	SnapshotLineage = "snapshot-lineage" // the snapshots that the cluster's data descends from
+	LastSave        = "last-save"        // as Saved.String writes it
 )
 
 // CatalogOnly names the settings that only the catalog obeys. A value given at start-up has an effect only on the node
@@ -165,8 +165,8 @@ var table = slices.Concat([]parameter{
 	{name: "lazyfree-lazy-user-del", kind: toggle{}, start: "no", kept: freesLazy},
 	{name: "lazyfree-lazy-user-flush", kind: toggle{}, start: "no", kept: freesLazy},
 
-	// Persistence. KnownDumps has the stamps of files that the cluster has read or written, see dump.File.
-	{name: KnownDumps, kind: words{}, internal: true},
+	// Persistence.
+	{name: SnapshotLineage, kind: words{}, internal: true},
 	{name: LastSave, kind: words{}, internal: true},
 	{name: "save", kind: savePoints{}},
 	{name: "dir", scope: node, kind: words{}, only: protected},

@@ -51,6 +51,8 @@ func (s *Snapshot) Close() {
 type WriteOptions struct {
 	// NoKeys writes only the function libraries.
 	NoKeys bool
+	// Lineage is recorded in the file, unless it is empty.
+	Lineage dump.Lineage
 	// Progress, if not nil, receives the number of keys written so far after every few kilobytes. It may sleep to slow
 	// the writer down.
 	Progress func(keys int)
@@ -62,6 +64,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 	if o.Progress != nil {
 		w.Rest = func() { o.Progress(w.Keys()) }
 	}
+	w.Lineage(o.Lineage)
 	w.Libraries(s.Libraries)
 	if !o.NoKeys {
 		if err := s.eachShard(ctx, func(ks *keyspace.Keyspace) error { return w.Add(ctx, ks) }); err != nil {

@@ -60,7 +60,7 @@ func OpenOS(dir string) (*OS, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := lockFile(f); err != nil {
+	if err := Lock(f); err != nil {
 		_ = f.Close()
 		return nil, fmt.Errorf("%w: %s", err, dir)
 	}

@@ -4,5 +4,5 @@ package disk
 
 import "os"
 
-// lockFile does nothing where locks do not end with their process.
-func lockFile(*os.File) error { return nil }
+// Lock does nothing where locks do not end with their process.
+func Lock(*os.File) error { return nil }

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// lockFile locks f for this process; the lock ends with it, however it ends.
-func lockFile(f *os.File) error {
+// Lock locks f for this process; the lock ends with it, however it ends.
+func Lock(f *os.File) error {
 	err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return ErrInUse

@@ -1,0 +1,76 @@
+package dump
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+// Stored describes a snapshot file on disk.
+type Stored struct {
+	Path     string
+	Modified time.Time
+
+	stamp   string
+	lineage Lineage // nil if the file cannot be read
+	own     bool    // a Troupe node has saved it
+	empty   bool    // it is a valid RDB file without keys and functions
+}
+
+// stamp tells a file from other files, and from what it is after a change.
+func stamp(info fs.FileInfo) string {
+	return fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())
+}
+
+const (
+	// headerBytes is how much of a file is read to describe it.
+	headerBytes = 16 << 10
+	// checksumBytes is the length of the checksum that ends an RDB file.
+	checksumBytes = 8
+)
+
+// describe reads the header of a file. A file without a lineage, such as one from Redis, gets one that is derived from
+// its content, so that copies of it in several directories are recognized as the same snapshot.
+func describe(path string, info fs.FileInfo) Stored {
+	s := Stored{Path: path, Modified: info.ModTime(), stamp: stamp(info)}
+	if !info.Mode().IsRegular() {
+		return s
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return s
+	}
+	defer f.Close()
+	header, checksum := make([]byte, min(headerBytes, info.Size())), make([]byte, min(checksumBytes, info.Size()))
+	if _, err := io.ReadFull(f, header); err != nil {
+		return s
+	}
+	if _, err := f.ReadAt(checksum, info.Size()-int64(len(checksum))); err != nil {
+		return s
+	}
+	// Reading fails at the end of the header if the file is longer, but the auxiliary fields come first.
+	summary, err := rdb.Read(bytes.NewReader(header), rdb.Options{
+		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
+		Take: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
+	})
+	s.empty = err == nil && summary.Keys+len(summary.Libraries) == 0
+	s.lineage = ParseLineage(summary.Properties[lineageProperty])
+	if s.own = s.lineage != nil; !s.own {
+		sum := sha256.Sum256(fmt.Appendf(append(header, checksum...), "%d", info.Size()))
+		s.lineage = Lineage{{Run: fmt.Sprintf("%x", sum[:8])}}
+	}
+	return s
+}
+
+// obsolete reports whether the file can be replaced by data with the given lineage without losing anything. An empty
+// file of the same lineage is not obsolete if it is newer, because it records that the keys were deleted.
+func (s *Stored) obsolete(current Lineage) bool {
+	return current.Supersedes(s.lineage) || s.empty && s.own && !current.related(s.lineage)
+}

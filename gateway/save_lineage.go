@@ -1,0 +1,69 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/settings"
+)
+
+// Only the node that bootstraps a cluster loads its snapshot file, but the newest file may be on any node. The cluster
+// therefore records the lineage of its data in the catalog, and every node compares its own files with that. A file
+// that the data does not descend from is reported and never overwritten.
+
+// lineageSetting returns the name and value of the setting that starts a run with what this node has loaded. losses is
+// the result of sumOfLosses at that time.
+func (k *keeper) lineageSetting(losses int64) []string {
+	return []string{settings.SnapshotLineage, fmt.Sprintf("%s/%d/%s", k.run, losses, k.ancestors)}
+}
+
+// sumOfLosses returns a number that changes whenever a shard loses its data.
+func sumOfLosses(d *directory.Directory) (sum int64) {
+	for i := range d.Assignments {
+		sum += d.Assignments[i].LostAt
+	}
+	return sum
+}
+
+// runName derives the name of a run from a random seed and a number that tells it from other runs with that seed.
+func runName(seed string, n int64) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", seed, n))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// lineage returns the lineage of the cluster's present data, which supersedes all snapshots of the current run. When a
+// shard loses its data, a new run without ancestors begins, because earlier snapshots may be the only copy of that data.
+func (k *keeper) lineage() dump.Lineage {
+	seed, rest, _ := strings.Cut(k.settings.Load().Lineage, "/")
+	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
+	losses := sumOfLosses(k.g.Node.Env.Where.Load())
+	if lossesAtStart != strconv.FormatInt(losses, 10) {
+		ancestors = ""
+	}
+	return dump.ParseLineage(ancestors).Extend(dump.Origin{Run: runName(seed, losses), Sequence: math.MaxInt64})
+}
+
+// checkFiles looks for snapshot files with data that the cluster has not loaded, and logs each one once. Calls must not
+// overlap.
+func (k *keeper) checkFiles() {
+	if k.file == nil || !k.loads || k.settings.Load().Lineage == "" {
+		return
+	}
+	files := k.file.Unloaded(k.lineage())
+	before := k.unloaded.Swap(&files)
+	for _, f := range files {
+		if before != nil && slices.ContainsFunc(*before, func(old dump.Stored) bool { return old.Path == f.Path }) {
+			continue
+		}
+		k.g.log.Warn("snapshot file holds data that the cluster has not loaded, and will not be overwritten",
+			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
+			"action", "load it with troupe import if you need its data, then move it out of the directory")
+	}
+}
