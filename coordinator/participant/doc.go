@@ -9,7 +9,8 @@
 //
 // With the last round of steps, or after it, the coordinator asks all participants to
 // prepare: engine.Order.Prepare names them all. One that has all its locks and has run its
-// steps is prepared, and its answer a promise: it neither commits nor aborts by itself. When
+// steps is prepared, and its answer a promise: it neither commits nor aborts by itself. One
+// whose step has not met its engine.Expectation is not prepared. When
 // all have answered the saga is committed, wherever that is known. So the client has its
 // reply then, after one round trip if the steps were known beforehand.
 //

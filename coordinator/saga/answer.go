@@ -44,7 +44,7 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 		}
 	case engine.AnswerFailed:
 		if a.Round == l.round && c.settle(l, engine.OrderRun) {
-			c.failure, c.over = ErrUndone, true
+			c.stepFailed()
 		}
 	case engine.AnswerElsewhere:
 		if a.Round == l.round && c.settle(l, engine.OrderRun) {
@@ -61,6 +61,17 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 	case engine.AnswerLost, engine.AnswerDown, engine.AnswerUnreachable, engine.AnswerCut:
 		c.missed(l, a.Kind)
 	}
+}
+
+// stepFailed ends an attempt of which a step has failed. If the step was left for the end by a script with a workspace,
+// the script runs again without one, so that it sees the error at the command that causes it.
+func (c *Coordinator) stepFailed() {
+	if c.phase == concluding && c.run.copies {
+		c.run.misled = true
+	} else {
+		c.failure = ErrUndone
+	}
+	c.over = true
 }
 
 // settle ends the waiting for an answer to an order of this kind; false if

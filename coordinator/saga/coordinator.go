@@ -208,8 +208,6 @@ func (c *Coordinator) conclude() {
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
 	case writes && c.askToPrepare():
-	case c.run.check != nil && c.errs != c.run.check.Errs:
-		c.run.misled, c.over = true, true
 	case !c.confirmed && len(c.links) > 1 && c.env.Pulse.doubtful(c.began):
 		c.confirmed = true
 		c.steps, c.to, c.at = nil, nil, c.at[:0]
@@ -237,7 +235,7 @@ func (c *Coordinator) askToPrepare() bool {
 	if !c.links.remote(c.where.Self) && len(c.run.final) == 0 {
 		return false
 	}
-	c.steps, c.to = c.run.final, c.run.check
+	c.steps, c.to = c.run.final, nil
 	if c.run.replies {
 		c.to = &c.run.out
 	}

@@ -37,8 +37,7 @@ type copying struct {
 	confined  bool // it is a group of scripts that have their keys: it stops if it wants anything more
 	workspace *workspace
 	heard     heard
-	check     *reply.Writer // tells how many of the final steps are to fail; nil: it does not matter
-	misled    bool          // it was stopped, and is to run again without a workspace
+	misled    bool // it was stopped, and is to run again without a workspace
 }
 
 // coroutine runs a program until it wants something.

@@ -67,7 +67,8 @@ type Step struct {
 	// Reply is the step's answer in RESP2, valid until the program ends.
 	Reply []byte
 
-	from, to int // of Reply, in the writer that took it
+	from, to int                // of Reply, in the writer that took it
+	expect   engine.Expectation // of a step that runs after the program has ended
 }
 
 // Offset returns where Reply begins in the writer that Tx.DoIn was given.
@@ -213,13 +214,21 @@ func (t *Tx) Do(steps []Step) {
 
 // Finish runs the program's last steps, which cannot fail and whose replies are not needed. By
 // messages the shards carry them out when they prepare, which saves a round trip. So their words must
-// stay valid after the program has returned.
+// stay valid after the program has returned. If a step fails nevertheless, the whole call is undone.
 func (t *Tx) Finish(steps []Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && r.workspace == nil {
+		for i := range steps {
+			steps[i].expect = engine.ExpectSuccess
+		}
 		r.final = steps
 		return
 	}
 	t.Do(steps)
+	for i := range steps {
+		if !engine.ExpectSuccess.MetBy(steps[i].Reply) {
+			panic("saga: the final step " + steps[i].Cmd.Name + " has failed: " + string(steps[i].Reply))
+		}
+	}
 }
 
 // Last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -221,11 +222,17 @@ func (r *run) endWorkspace() {
 	}
 }
 
-// last leaves what is pending at the end for the order to prepare.
+// last leaves what is pending at the end for the order to prepare. Each step must succeed or fail there as the script
+// saw it do. A postponed step has no reply yet, and the script went on as if it had succeeded.
 func (r *run) last() {
-	if d := r.workspace; d != nil {
-		if r.final = d.changes(); d.unheard > 0 {
-			r.check = &reply.Writer{Proto: reply.RESP2, Errs: d.replies.Errs}
-		}
+	d := r.workspace
+	if d == nil {
+		return
+	}
+	r.final = d.changes()
+	from := 0
+	for i := range r.final {
+		r.final[i].expect = engine.ExpectationOf(d.replies.Buf[from:d.ends[i]])
+		from = d.ends[i]
 	}
 }

@@ -2,7 +2,6 @@ package session_test
 
 import (
 	"bytes"
-	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -14,7 +13,22 @@ import (
 
 // lossyProxy forwards the peer connections of one node, and can lose a response on its way back.
 type lossyProxy struct {
-	lose atomic.Pointer[string] // The next response that contains this text is lost, and its connection is closed.
+	// lose is a text. The next response that contains it is lost, and its connection is closed.
+	lose atomic.Pointer[string]
+	// stall is a text. The next request that contains it is delivered, but nothing else on its connection is.
+	stall atomic.Pointer[string]
+}
+
+// newProxiedTroupe starts n nodes, each behind a proxy.
+func newProxiedTroupe(t testing.TB, n int) (*troupe, []lossyProxy) {
+	proxies := make([]lossyProxy, n)
+	return newTroupeBehind(t, n, false, func(node, port int) int { return proxies[node].listen(t, port) }), proxies
+}
+
+// triggered reports whether b contains the text of a trigger, which it then clears.
+func triggered(trigger *atomic.Pointer[string], b []byte) bool {
+	text := trigger.Load()
+	return text != nil && bytes.Contains(b, []byte(*text)) && trigger.CompareAndSwap(text, nil)
 }
 
 // listen starts to forward connections to a port of this machine, and returns the port of the proxy.
@@ -43,18 +57,27 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 		return
 	}
 	defer server.Close()
+	var stalled atomic.Bool
 	go func() {
-		_, _ = io.Copy(server, client)
-		server.Close()
+		defer server.Close()
+		for buf := make([]byte, 64<<10); ; {
+			n, err := client.Read(buf)
+			if err != nil {
+				return
+			}
+			if !stalled.Load() {
+				stalled.Store(triggered(&p.stall, buf[:n]))
+				_, _ = server.Write(buf[:n]) // The other direction notices a failure.
+			}
+		}
 	}()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := server.Read(buf)
-		text := p.lose.Load()
-		if err != nil || text != nil && bytes.Contains(buf[:n], []byte(*text)) && p.lose.CompareAndSwap(text, nil) {
+		if err != nil || triggered(&p.lose, buf[:n]) {
 			return
 		}
-		if _, err := client.Write(buf[:n]); err != nil {
-			return
+		if !stalled.Load() {
+			_, _ = client.Write(buf[:n])
 		}
 	}
 }
@@ -64,13 +87,8 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 func TestOnlyReadsAreResent(t *testing.T) {
 	t.Parallel()
 	for _, replicationFactor := range []int{1, 2} {
-		var proxy lossyProxy
-		tr := newTroupeBehind(t, 2, false, func(node, port int) int {
-			if node == 1 {
-				return proxy.listen(t, port)
-			}
-			return port
-		})
+		tr, proxies := newProxiedTroupe(t, 2)
+		proxy := &proxies[1]
 		tr.change(func(d *directory.Directory) { d.Copies = replicationFactor })
 		tr.follow(0)
 		key, primary, gateway := keyAt(1, 1), tr.dial(1), tr.dial(0)

@@ -251,7 +251,7 @@ func expireShared(e *Engine, t *Task) {
 }
 
 // runTask runs the steps of a task whose locks are all there. If one panics the task
-// fails, and the panic goes on to the shard's supervisor.
+// fails, and the panic goes on to the shard's supervisor. It also fails if a step does not meet its expectation.
 func (e *Engine) runTask(b *branch, t *Task) {
 	if b.since == 0 {
 		b.since = e.KS.Now()
@@ -289,7 +289,12 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > FewSteps {
 			e.prefetch(t.Steps[i:])
 		}
-		e.sagaStep(b, &t.Steps[i], w, t.Now)
+		step, from := &t.Steps[i], len(w.Buf)
+		e.sagaStep(b, step, w, t.Now)
+		if !step.Expect.MetBy(w.Buf[from:]) {
+			w.Buf = nil
+			return
+		}
 		if !t.Mute {
 			t.Ends = append(t.Ends, len(w.Buf))
 		}

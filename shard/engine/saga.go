@@ -113,6 +113,32 @@ type SagaStep struct {
 	Wait     *Waiter
 	Position uint64
 	Client   Client // who sends the command, if that matters
+	Expect   Expectation
+}
+
+// Expectation is what a coordinator has assumed about a step whose reply it did not wait for. The shard checks it,
+// because prepared participants may commit without their coordinator. If it is wrong, the task fails, and so the
+// participant does not prepare.
+type Expectation uint8
+
+// The expectations.
+const (
+	ExpectAny     Expectation = iota // The coordinator has assumed nothing.
+	ExpectSuccess                    // The reply must not be an error.
+	ExpectError                      // The reply must be an error.
+)
+
+// MetBy reports whether a step's reply, which may be empty, is as expected.
+func (e Expectation) MetBy(reply []byte) bool {
+	return e == ExpectAny || e == ExpectationOf(reply)
+}
+
+// ExpectationOf returns the expectation that a step succeeds or fails as it did when it gave this reply.
+func ExpectationOf(reply []byte) Expectation {
+	if len(reply) > 0 && reply[0] == '-' {
+		return ExpectError
+	}
+	return ExpectSuccess
 }
 
 // own returns a copy that shares no memory with w but strings and waiters.
@@ -163,7 +189,7 @@ type AnswerKind uint8
 const (
 	// AnswerRan: the locks are there and the steps have run.
 	AnswerRan AnswerKind = iota
-	// AnswerFailed: a step has panicked. The saga must abort.
+	// AnswerFailed: a step has panicked, or has not met its Expectation. The saga must abort.
 	AnswerFailed
 	// AnswerElsewhere: a shard is not on that node, or not under the order's epoch, or has lost the
 	// saga's locks. The saga must abort.

@@ -51,7 +51,7 @@ const (
 type TaskResult uint8
 
 const (
-	// Failed: a step has panicked.
+	// Failed: a step has panicked, or has not met its Expectation.
 	Failed TaskResult = iota
 	Ran
 	// Waiting: a copy of the task, with its own memory, goes on later.

@@ -81,6 +81,8 @@ const (
 	stepNoLoop    = 8
 	stepUntouched = 16
 	stepClient    = stepTracks | stepNoLoop | stepUntouched
+	// The step's engine.Expectation is in the bits from this one on.
+	stepExpectShift = 5
 )
 
 // What is added to a waiter's kind: it has Ends, or a Probe, whose command follows.
@@ -108,6 +110,7 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 		if s.Each != nil {
 			how = stepEach
 		}
+		how |= byte(s.Expect) << stepExpectShift
 		if s.Client.Tracks {
 			how |= stepTracks
 		}
@@ -256,6 +259,11 @@ func (r *reader) process() directory.Process {
 
 func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	how := r.byte()
+	s.Expect, how = engine.Expectation(how>>stepExpectShift), how&(1<<stepExpectShift-1)
+	if s.Expect > engine.ExpectError || s.Expect != engine.ExpectAny && how == stepWaits {
+		r.fail()
+		return
+	}
 	if how&stepClient != 0 {
 		s.Client = engine.Client{
 			ID: r.uint(), Tracks: how&stepTracks != 0, NoLoop: how&stepNoLoop != 0, Untouched: how&stepUntouched != 0,

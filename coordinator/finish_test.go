@@ -1,0 +1,41 @@
+package coordinator
+
+import (
+	"runtime"
+	"testing"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// A program does not look at the replies to its final steps, so a failure among them must undo the whole call.
+func TestFailedFinalStepUndoesTheCall(t *testing.T) {
+	row := command.Row{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
+	r := newRig(t, 2, saga.Command{Row: &row, Run: func(t *saga.Tx) {
+		t.Finish([]saga.Step{
+			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "list", "x"}), Key: 1},
+			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "string", "x"}), Key: 1},
+		})
+		t.Out.OK()
+	}})
+	r.single("SET", "string", "value")
+	for _, call := range []*saga.Call{r.call([]string{"PUSHBOTH"}), r.call([]string{"EXEC"}, []string{"PUSHBOTH"})} {
+		if got := r.submit(call); got != "-"+string(saga.ErrUndone) {
+			t.Errorf("%s is answered %s", call.Args[0], got)
+		}
+	}
+	r.settle()
+	func() {
+		defer func() {
+			if recover() == nil || !r.runner.Undone() {
+				t.Error("the inline call is not reported as undone")
+			}
+		}()
+		for !r.runner.Inline(r.call([]string{"PUSHBOTH"})) {
+			runtime.Gosched()
+		}
+	}()
+	if got := r.single("LLEN", "list"); got != ":0" {
+		t.Errorf("the length of the list is %s", got)
+	}
+}
