@@ -106,10 +106,7 @@ func (h host) Heir(p directory.Process) (directory.Process, participant.Standing
 // Missing implements participant.Host.
 func (h host) Missing() bool {
 	d := h.n.env.Where.Load()
-	return d.Missing() || slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		standing := h.standing(d, &m)
-		return standing == participant.Away || standing == participant.Cut
-	})
+	return slices.ContainsFunc(d.Members, func(m directory.Member) bool { return h.standing(d, &m) != participant.Up })
 }
 
 // Log implements participant.Host.

@@ -133,3 +133,11 @@ func TestGivenUpWhileCommitting(t *testing.T) {
 		return slices.ContainsFunc(p.sent(), func(o *engine.Order) bool { return o.Keep })
 	})
 }
+
+// A member that is down may be alive even if it has neither a disk nor a replica, and may ask for an outcome later.
+func TestOutcomesAreKeptForAMemberThatIsDown(t *testing.T) {
+	r, _ := newPeerRig(t)
+	if !(host{r.sagas, 0}).Missing() {
+		t.Error("outcomes may be forgotten while a member is down")
+	}
+}

@@ -296,16 +296,6 @@ func (d *Directory) Heir(p Process) (m *Member, as Process) {
 	return nil, 0
 }
 
-// Missing tells whether a member is down whose data is not lost: it may come back with that, or is about to be taken over.
-func (d *Directory) Missing() bool {
-	for i := range d.Members {
-		if m := &d.Members[i]; m.State == Down && (m.Disk != 0 || d.Survives(m.Number)) {
-			return true
-		}
-	}
-	return false
-}
-
 // Survives tells whether a process that is up has all of a member's data. If the member is down, its shards are about to be
 // taken over.
 func (d *Directory) Survives(n Number) bool { return len(d.InSync(n)) > 0 }

@@ -81,7 +81,7 @@ func TestSurvives(t *testing.T) {
 		}
 		d.Members[0].Copies[0] = Copy{2, 5}
 		c.change(d)
-		if got := d.Survives(1); got != c.want || d.Missing() != c.want {
+		if got := d.Survives(1); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 		if d.Spare() != 0 {

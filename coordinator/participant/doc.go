@@ -22,7 +22,9 @@
 // attempt. All Yes: commit; one No: abort. So whoever is left comes to the same decision, and
 // to the same as the coordinator if that lives after all. What has been lost with its process
 // counts as a Yes, as its client may have been told OK. So does the coordinator's own node
-// while it is down: its participant was prepared before any other was asked to be.
+// while it is down, provided that all others have really said Yes: its participant was
+// prepared before any other was asked to be. Any other node that is down is waited for,
+// with or without a disk, because its process may be alive.
 //
 // # After a restart
 //

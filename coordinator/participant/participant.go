@@ -43,6 +43,7 @@ type vote struct {
 	undecided []directory.Process // participants whose Yes is still wanted
 	bound     bool                // its Yes has been given, or is being counted, or may have been by an earlier process
 	alone     bool                // the coordinator has failed
+	assumed   bool                // the Yes of a participant that was lost with its data has been assumed
 	missed    int                 // how often others were asked while one was down, or cut off
 }
 

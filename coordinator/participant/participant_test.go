@@ -307,3 +307,20 @@ func TestEras(t *testing.T) {
 	}
 	n.expect("an order of two eras ago", n.run(1, 1, 1, false, 3), "")
 }
+
+// The vote of a coordinator's node that is down is inferred from the other votes, so it cannot be inferred if one of
+// those was lost. That vote may have been a No, after which the coordinator's node has aborted.
+func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
+	n := newNet(t)
+	n.nodes[1].Take(&engine.Order{
+		Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.Process{1, 2, coordinator},
+		Work: []engine.Work{{Shard: 3, Epoch: 1}},
+	})
+	n.standing[coordinator], n.standing[2] = Down, Down
+	n.tick(resolveAfter)
+	n.standing[2] = Gone
+	n.tick(resolveAfter)
+	n.tick(resolveAfter)
+	n.nodes[1].Take(&engine.Order{Kind: engine.OrderNo, Saga: 7, Attempt: 1, From: coordinator})
+	n.did(1, "run 3", "abort 3")
+}

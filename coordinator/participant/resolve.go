@@ -249,8 +249,14 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	p.bound, p.heard = true, now
 	p.undecided = slices.DeleteFunc(p.undecided, func(q directory.Process) bool {
 		heir, standing := n.host.Heir(q)
-		return heir == self || standing == Gone || standing == Down && q == coordinator
+		p.assumed = p.assumed || heir != self && standing == Gone
+		return heir == self || standing == Gone
 	})
+	// The participant on the coordinator's node prepared first, and aborts only if another one has said No or is lost.
+	// So its vote is known to be Yes once all others have really said Yes.
+	if !p.assumed && len(p.undecided) == 1 && p.undecided[0] == coordinator && n.anyIs(Down, p.undecided) {
+		p.undecided = p.undecided[:0]
+	}
 	how, decided := p.decide(false)
 	if decided {
 		s.finish(n, p, p.state, true)

@@ -99,7 +99,6 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 		c.keepFor(l)
 	case why == engine.AnswerUnreachable: // it will be reached, or be down or cut off
 	default: // it is gone, or asks this node when it is back, and is told to abort
-		l.cut = why == engine.AnswerCut
 		c.settle(l, l.kind)
 	}
 }
@@ -217,7 +216,7 @@ func (c *Coordinator) aborted() {
 			c.sendEnd(i, engine.OrderAbort)
 			return
 		}
-		// All others went down or are cut off that were asked to prepare, and some will be back with what they have promised. Until
+		// All others went down or are cut off that were asked to prepare, and some may be back with what they have promised. Until
 		// then the participant on this node keeps its keys.
 		c.port.Order(c.links[i].to, c.links[i].process, c.head(engine.OrderResolve))
 	}

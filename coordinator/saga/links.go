@@ -19,7 +19,6 @@ type link struct {
 	waiting bool             // it is not answered yet
 	quiet   bool             // since the last tick nothing was sent
 	stuck   bool             // it waits for locks
-	cut     bool             // it could not be told to abort, and is not down
 	wrote   bool
 
 	// What the last round has answered.
@@ -52,11 +51,12 @@ func (list links) from(p directory.Process, e *Env) int {
 	})
 }
 
-// promised tells whether a participant on another node may have promised to commit, and keep that: on its disk, or as it is only cut off.
+// promised tells whether a participant on another node may have promised to commit, and may still act on that. This
+// includes one that is down and has no disk, because its process may be alive behind a partition.
 func (list links) promised(d *directory.Directory) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
 		m, _ := d.Heir(l.process)
-		return l.voted && l.reached && m != nil && m.Number != d.Self && (m.Disk != 0 || l.cut)
+		return l.voted && l.reached && m != nil && m.Number != d.Self
 	})
 }
 
