@@ -183,6 +183,7 @@ func (c *Coordinator) proceed() {
 // advance goes on with the program until it wants something from others.
 func (c *Coordinator) advance() {
 	c.deliver()
+	c.run.tx.setWaiting(false)
 	switch more := c.run.next(); {
 	case !more && (c.run.long || c.run.misled):
 		c.over = true
@@ -195,6 +196,9 @@ func (c *Coordinator) advance() {
 		c.post(c.run.ask)
 	default:
 		c.send(c.run.steps, c.run.to)
+	}
+	if c.posted || c.waiting > 0 {
+		c.run.tx.setWaiting(true)
 	}
 }
 

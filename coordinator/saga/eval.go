@@ -128,7 +128,7 @@ func runScript(t *Tx, what script.Request) {
 		req.MaxSteps, req.OutOfSteps = inlineSteps, tooLong
 		caller.began = t.env.Running.ticks.Load()
 	} else {
-		caller.running = t.env.Running.begin(t.Call.Client.ID, t.Now, functionCall(req.Function, t.Args))
+		caller.running = t.env.Running.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
 		defer t.env.Running.end(caller.running)
 		req.Kill = &caller.running.kill
 	}
@@ -143,6 +143,21 @@ func runScript(t *Tx, what script.Request) {
 		t.Call.Ran(caller.calls)
 	} else if t.env.Ran != nil {
 		t.env.Ran(caller.calls)
+	}
+}
+
+// wallTime returns the time of day in Unix milliseconds.
+func (t *Tx) wallTime() int64 {
+	if wall := t.env.Pulse.Wall; wall != nil {
+		return wall()
+	}
+	return t.Now
+}
+
+// setWaiting tells Running whether the script that t runs, if there is one, waits instead of executing.
+func (t *Tx) setWaiting(waiting bool) {
+	if t.script != nil && t.script.caller.running != nil {
+		t.env.Running.setWaiting(t.script.caller.running, waiting, t.wallTime())
 	}
 }
 

@@ -80,6 +80,22 @@ type runningScript struct {
 	wrote  bool          // it has called a write command
 	slow   bool          // it is over the threshold
 	call   *FunctionCall // nil: it is EVAL's
+
+	executed int64 // Milliseconds for which the script has executed, up to the time measured.
+	measured int64 // Unix milliseconds.
+	waiting  bool  // The script is waiting for a lock, a shard, another node or its connection.
+}
+
+// maxExecutedPerTick is the most time, in milliseconds, that counts as execution between two measurements. Ticks come
+// every 100 ms, so a much longer gap means that the process was stopped or starved of CPU, or that the clock was set.
+const maxExecutedPerTick = 500
+
+// measure brings the execution time up to now, in Unix milliseconds.
+func (s *runningScript) measure(now int64) {
+	if !s.waiting {
+		s.executed += min(max(now-s.measured, 0), maxExecutedPerTick)
+	}
+	s.measured = now
 }
 
 func (s *runningScript) kind() ScriptKind {
@@ -92,7 +108,7 @@ func (s *runningScript) kind() ScriptKind {
 // SlowScript describes a script that has become slow, for the log.
 type SlowScript struct {
 	Client uint64 // the client's id, 0: not known
-	Millis int64  // how long it has run
+	Millis int64  // how long it has executed
 	Kind   ScriptKind
 }
 
@@ -105,8 +121,8 @@ func (r *Running) Busy() bool { return r.BusyWith() != NoScript }
 // BusyWith returns the kind of such a script.
 func (r *Running) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
 
-// Tick sets the time, in Unix milliseconds, and marks scripts as slow that have run for threshold
-// milliseconds or more; 0: none. It returns those that it has newly marked.
+// Tick sets the time, in Unix milliseconds, and marks scripts as slow that have executed for threshold
+// milliseconds or more; 0: none. Time spent waiting does not count. It returns those that it has newly marked.
 func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,10 +130,11 @@ func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
 	r.now = now
 	for _, s := range r.list {
 		s.since = min(s.since, now) // the clock may have been set back
+		s.measure(now)
 		was := s.slow
-		s.slow = threshold > 0 && now-s.since >= threshold
+		s.slow = threshold > 0 && s.executed >= threshold
 		if s.slow && !was {
-			slow = append(slow, SlowScript{s.client, now - s.since, s.kind()})
+			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
 	maps.DeleteFunc(r.others, func(_ directory.Number, n busyNode) bool { return now-n.at > forgetBusy })
@@ -218,16 +235,23 @@ func (r *Running) End() {
 	}
 }
 
-// begin registers a script of a call that came at the time since. Its run time counts from the
-// last tick if that was later, as the script may be the last one of a transaction, or run
-// again.
+// begin registers a script that starts at the time since, or at the last tick if that was later.
 func (r *Running) begin(client uint64, since int64, call *FunctionCall) *runningScript {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &runningScript{client: client, since: max(since, r.now), call: call}
+	s.measured = s.since
 	s.kill.Store(r.over)
 	r.list = append(r.list, s)
 	return s
+}
+
+// setWaiting records that a script starts or stops waiting at the time now, or at the last tick if that was later.
+func (r *Running) setWaiting(s *runningScript, waiting bool, now int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.measure(max(now, r.now))
+	s.waiting = waiting
 }
 
 func (r *Running) end(s *runningScript) {

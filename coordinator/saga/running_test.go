@@ -88,3 +88,12 @@ func TestEndOfTheNode(t *testing.T) {
 		t.Error("a script outlives the node")
 	}
 }
+
+// A process that was stopped or starved of CPU does not find its short scripts slow when it runs again.
+func TestStalledProcessIsNotBusy(t *testing.T) {
+	var r Running
+	r.begin(1, 1000, nil)
+	if r.Tick(61_000, 5000); r.Busy() {
+		t.Error("one late tick makes the node busy")
+	}
+}
