@@ -37,7 +37,8 @@ func configSet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		obeyed := func(a session.Answers) bool {
-			all := obeys(s.Server, wide)
+			// A node that does not answer is waited for until its lease has run out, as for users and functions.
+			all := obeys(s.Server, wide) && s.Server.Silent(a) == ""
 			a.Each(func(_ directory.Number, v reply.Value) { all = all && v.Int == 1 })
 			return all
 		}

@@ -133,6 +133,10 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 				call, millis = other, longer
 			}
 		}
+		if silent := s.Server.Silent(a); silent != "" && call == nil {
+			r.Out.Error(errSilent(silent, "whether it runs a function is not known"))
+			return
+		}
 		w, set := r.Out, functionsOf(s, r)
 		w.Map(2)
 		if w.BulkString("running_script"); call == nil {

@@ -3,6 +3,7 @@ package conn
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -33,6 +34,10 @@ func scriptExists(s *session.Session, r *session.LocalCall) {
 					i++
 				})
 			}
+		}
+		if silent := s.Server.Silent(a); silent != "" && slices.Contains(found, false) {
+			r.Out.Error(errSilent(silent, "its scripts are not known"))
+			return
 		}
 		writeFlags(r.Out, found)
 	})

@@ -35,6 +35,10 @@ func (k killer) run(s *session.Session, r *session.LocalCall) {
 			k.alone(s, r)
 		case running > 0 && slow == 0:
 			r.AskNodes(s, []directory.Number{at}, [][]byte{killOldest}, func(r *session.LocalCall, a session.Answers) {
+				if silent := s.Server.Silent(a); silent != "" {
+					r.Out.Error(errSilent(silent, "its script may still be running"))
+					return
+				}
 				there := readKilling(a[0].Reply)
 				k.answer(s, r, there.running, there.killed)
 			})

@@ -126,6 +126,9 @@ func channels(k kind) session.LocalHandler {
 				string(r.Args[1]) + "'. Try PUBSUB HELP."))
 			return
 		}
+		if refuseIfPartial(s, r) {
+			return
+		}
 		names := of(s).active(k, filter, s.Port.OfNode(r.Cmd))
 		r.Out.Array(len(names))
 		for _, name := range names {
@@ -136,6 +139,9 @@ func channels(k kind) session.LocalHandler {
 
 func numsub(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
+		if refuseIfPartial(s, r) {
+			return
+		}
 		names := r.Args[2:]
 		r.Out.Array(2 * len(names))
 		for _, name := range names {
@@ -146,7 +152,30 @@ func numsub(k kind) session.LocalHandler {
 }
 
 func numpat(s *session.Session, r *session.LocalCall) {
+	if refuseIfPartial(s, r) {
+		return
+	}
 	r.Out.Int(int64(patternCount(of(s), s.Port.OfNode(r.Cmd))))
+}
+
+// refuseIfPartial writes an error, and returns true, if this node's view of the cluster's subscriptions may be out of
+// date. That is so while another node is suspected or has been unreachable for confirmPatience, because that node then
+// confirms subscriptions without waiting for this one.
+func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
+	if s.Port.OfNode(r.Cmd) {
+		return false
+	}
+	var unreachable session.Answers
+	for _, n := range s.Server.Others() {
+		if peers := s.Server.Streams; peers.Suspected(n) || peers.Unreached(n) >= confirmPatience.Milliseconds() {
+			unreachable = append(unreachable, session.Told{From: n})
+		}
+	}
+	if len(unreachable) == 0 {
+		return false
+	}
+	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Silent(unreachable) + ": its subscribers are not known"))
+	return true
 }
 
 var helpLines = []string{

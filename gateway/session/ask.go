@@ -34,7 +34,7 @@ type HereHandler func(srv *Server, args [][]byte, w *reply.Writer)
 // Told is a node's answer to a question.
 type Told struct {
 	From  directory.Number
-	Reply []byte // nil: it has not answered
+	Reply []byte // nil: it has not answered, or has failed with an internal error
 }
 
 // Answers has an element for each node that was asked, in their order.
@@ -185,7 +185,7 @@ func (g *gathering) take(i int, answer []byte, ok bool) {
 	}
 	g.left--
 	complete := g.left == 0
-	if ok && len(answer) > 0 {
+	if ok && len(answer) > 0 && !reply.Is(answer, reply.ErrInternal) {
 		g.answers[i].Reply = answer
 		if g.enough != nil {
 			v, _ := reply.Parse(answer)

@@ -15,6 +15,7 @@ type transaction struct {
 	s          *Session
 	queue      *queue // nil: outside of MULTI
 	watches    []saga.Watch
+	watchError reply.Error     // of a WATCH that has failed since the last EXEC, DISCARD or UNWATCH
 	running    []*command.Info // the commands of the last EXEC
 	postponing bool            // some commands of the running transaction run after it, see splice.go
 	selected   func(db int)    // sets the database that a transaction has selected
@@ -97,6 +98,9 @@ func exec(s *Session, r *LocalCall) {
 		return
 	}
 	why := refusal(s, q)
+	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw its error.
+		why = "WATCH failed: " + t.watchError
+	}
 	if t.queue = nil; why != "" {
 		t.unwatch()
 		r.Out.Error(abortedBy(why))
@@ -198,12 +202,25 @@ func watch(s *Session, r *LocalCall) {
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.WatchName), Args: r.Args, DB: db}
 	s.router.call(call, func(out *reply.Writer) {
+		var failure reply.Error
+		if v, _ := reply.Parse(out.Buf); v.IsError() {
+			failure = reply.Error(v.Bulk)
+		}
 		i := 0
 		reply.Elements(out.Buf, func(v reply.Value) {
-			s.tx.watches = append(s.tx.watches, saga.Watch{DB: db, Key: keys[i], Version: v.Int})
+			if v.IsError() {
+				failure = reply.Error(v.Bulk)
+			} else {
+				s.tx.watches = append(s.tx.watches, saga.Watch{DB: db, Key: keys[i], Version: v.Int})
+			}
 			i++
 		})
-		s.Conn.W.OK()
+		if failure == "" {
+			s.Conn.W.OK()
+			return
+		}
+		s.tx.watchError = failure
+		s.Conn.W.Raw([]byte("-" + failure + "\r\n")) // The router has counted the error already.
 	})
 }
 
@@ -215,7 +232,7 @@ func unwatchAll(s *Session, r *LocalCall) {
 // unwatch ends all watches.
 func (t *transaction) unwatch() {
 	t.s.Server.unwatch(t.watches)
-	t.watches = nil
+	t.watches, t.watchError = nil, ""
 }
 
 func (srv *Server) unwatch(watches []saga.Watch) {

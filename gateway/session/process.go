@@ -194,6 +194,10 @@ func (s *Session) refuse(info *command.Info, err reply.Error) {
 			s.tx.unwatch()
 			err = abortedBy(err)
 		}
+		// Redis runs WATCH while it loads, so a client does not expect its EXEC to be unguarded after this refusal.
+		if info.Row == &watchRow && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
+			s.tx.watchError = err
+		}
 	}
 	s.Replies.out().Error(err)
 }

@@ -120,7 +120,13 @@ func track(s *session.Session, r *session.LocalCall) {
 	}
 	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Where.Load().Self {
 		r.AskNodes(s, slices.DeleteFunc(s.Server.Others(), func(n directory.Number) bool { return n != nodeOf(to) }), r.Args,
-			func(r *session.LocalCall, a session.Answers) { begin(s, r, mode, a.Sum() > 0) })
+			func(r *session.LocalCall, a session.Answers) {
+				if silent := s.Server.Silent(a); silent != "" {
+					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + silent + ": its clients are not known"))
+					return
+				}
+				begin(s, r, mode, a.Sum() > 0)
+			})
 		return
 	}
 	begin(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Where.Load().Self)

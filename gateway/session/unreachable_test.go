@@ -1,0 +1,70 @@
+package session_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// Clients pipeline WATCH, so after a WATCH that has failed the next EXEC must fail too.
+func TestFailedWatchFailsExec(t *testing.T) {
+	t.Parallel()
+	tr := newTroupe(t, 2, false)
+	local, remote, c := keyAt(0, 1), keyAt(1, 1), tr.dial(0)
+	expectPrefix := func(want string, args ...string) {
+		t.Helper()
+		if got := c.do(args...); !strings.HasPrefix(got, want) {
+			t.Errorf("%s is answered %q, want %s", args, got, want)
+		}
+	}
+	expectExec := func(want string) {
+		t.Helper()
+		c.expect("MULTI", "+OK", "SET "+local+" x", "+QUEUED")
+		expectPrefix(want, "EXEC")
+	}
+	tr.setState(1, directory.Down, 0)
+
+	expectPrefix("-CLUSTERDOWN", "WATCH", local, remote)
+	c.expect("WATCH "+local, "+OK")
+	expectExec("-EXECABORT")
+	c.expect("GET "+local, "nil")
+	expectExec("*[+OK]")
+
+	expectPrefix("-CLUSTERDOWN", "WATCH", remote)
+	c.expect("UNWATCH", "+OK")
+	expectExec("*[+OK]")
+
+	// WATCH can also be refused before it runs.
+	server := tr.nodes[0].Server
+	server.Load("a test")
+	expectPrefix("-LOADING", "WATCH", local)
+	if err := server.Loaded(func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	expectExec("-EXECABORT")
+
+	// As in Redis, a malformed WATCH has no effect.
+	expectPrefix("-ERR wrong number", "WATCH")
+	expectExec("*[+OK]")
+}
+
+// A command that needs every node fails if one does not respond, instead of answering for the others alone.
+func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
+	t.Parallel()
+	tr := newTroupe(t, 2, false)
+	c := tr.dial(0)
+	remoteClient := strings.TrimPrefix(tr.dial(1).do("CLIENT", "ID"), ":")
+	tr.nodes[0].Server.Streams.Suspect(2, true)
+	tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Server.Streams.Reachable(2) })
+	for _, command := range []string{
+		"KEYS *", "SCAN 0 COUNT 1000", "DBSIZE", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "SWAPDB 0 1",
+		"SCRIPT FLUSH", "SCRIPT KILL", "SCRIPT EXISTS " + strings.Repeat("0", 40), "FUNCTION STATS",
+		"CLIENT LIST", "CLIENT KILL TYPE pubsub", "CLIENT PAUSE 0", "CLIENT TRACKING ON REDIRECT " + remoteClient,
+		"PUBSUB CHANNELS", "PUBSUB NUMSUB news", "PUBSUB NUMPAT",
+	} {
+		if got := c.do(strings.Fields(command)...); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+			t.Errorf("%s is answered %q", command, got)
+		}
+	}
+}
