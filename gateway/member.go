@@ -35,15 +35,18 @@ type ClusterConfig struct {
 	Witness                           bool
 	GossipKey                         []byte
 	TLS                               *transport.TLS
+	// Isolated makes the node a cluster of its own, which is how a standalone node keeps a log and a catalog in Dir.
+	Isolated bool
 }
 
 // member is the part of a gateway that is in a cluster.
 type member struct {
 	g *Gateway
 	*cluster.Cluster
-	streams *net.TCPListener
-	copies  int // that it was started with, 0: it was not told
-	dir     string
+	streams  *net.TCPListener
+	copies   int // that it was started with, 0: it was not told
+	dir      string
+	isolated bool
 }
 
 // answerAfter is how long a node may take to join before it answers clients that it is
@@ -118,7 +121,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, GossipKey: c.GossipKey, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
-		Founding: cluster.Founding{Witness: c.Witness, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+		Founding: cluster.Founding{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
 	})
@@ -126,7 +129,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err)
 	}
-	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), copies: c.Copies, dir: c.Dir}
+	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), copies: c.Copies, dir: c.Dir, isolated: c.Isolated}
 	g.movers.decide = m
 	cfg.Shards, cfg.Streams = m.Directory().Shards(), g.member.streams
 	return nil
@@ -356,7 +359,7 @@ func (m *member) SetSettings(ctx context.Context, pairs ...string) error {
 
 // Membership says in a few words which cluster the node is in, "" if in none.
 func (g *Gateway) Membership() string {
-	if g.member == nil {
+	if g.member == nil || g.member.isolated {
 		return ""
 	}
 	d := g.member.Directory()

@@ -41,7 +41,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 		"CONFIG SET copies changes it", directory.MaxCopies, directory.DefaultCopies))
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
 		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
-	f.BoolVar(&m.isolated, "isolated", false, "join nobody, and let nobody join")
+	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")
 	under(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
@@ -75,7 +75,12 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	}
 	cfg.ClientFiles = clientFiles(cfg, m.tlsDir)
 	if m.isolated {
-		return m.alone()
+		if err := m.alone(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
+			return err
+		}
+		// The log depends on the catalog, so a durable standalone node is a cluster of one. Its ports for other nodes stay
+		// on the loopback interface.
+		m.Isolated, m.Host = true, "127.0.0.1"
 	}
 	if err := m.check(); err != nil {
 		return err

@@ -24,9 +24,6 @@ func (m *memberFlags) alone() error {
 	if m.Copies > 1 {
 		return errors.New("--isolated: leave out --copies, which are at other nodes, or --isolated")
 	}
-	if m.Dir != "" {
-		return errors.New("--isolated: leave out --dir, which is for a node's place in a cluster: data is held in memory only")
-	}
 	return nil
 }
 

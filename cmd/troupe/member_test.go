@@ -59,7 +59,6 @@ func TestNodeFlags(t *testing.T) {
 		"--tls-cert member_test.go":                           "--tls-key is missing",
 		"--name my,node":                                      "--name my,node: give 1 to 64 letters",
 		"--zone a/b":                                          "--zone a/b: give 1 to 64 letters",
-		"--isolated --dir x":                                  "--isolated: leave out --dir",
 		"--dir member_test.go":                                "--dir member_test.go: ",
 		"--advertise nosuchhost.invalid --insecure":           "--advertise nosuchhost.invalid: no address is known",
 		"--isolated --port " + taken(t):                       "this port is taken: give another one, or leave --port out",

@@ -71,7 +71,8 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
 	under(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	under(f, "Watching", "console-port", "log-level")
-	f.Var(&n.appendOnly, "appendonly", "`yes` keeps every change in --dir at once, no only saves dump.rdb there")
+	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change at once, no only saves dump.rdb\n"+
+		"the default is yes with --dir and no without; yes without --dir uses the working directory")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
 	under(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
 	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0 it is the only way in",

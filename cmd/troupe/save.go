@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/troupedb/troupe/bench/terminal"
@@ -19,8 +17,8 @@ const noSave = `""`
 // dumpName is Redis's name for the file.
 const dumpName = "dump.rdb"
 
-// keepKeys says where the node saves keys, and when. given tells whether a person has said so.
-func keepKeys(cfg *gateway.Config, save string, given bool) error {
+// keepKeys says where the node saves keys, and when. dir is --dir, and given tells whether a person has said so.
+func keepKeys(cfg *gateway.Config, dir, save string, given bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
@@ -36,10 +34,8 @@ func keepKeys(cfg *gateway.Config, save string, given bool) error {
 		}
 		return nil
 	}
-	if cfg.Dump.NoLog = false; cfg.Dump.Sync != "" {
-		return errors.New("--appendfsync is for the log of a node with --dir: give that, too")
-	}
-	dir, err := os.Getwd()
+	cfg.Dump.NoLog = false
+	dir, err := filepath.Abs(dir) // Without --dir, this is the working directory.
 	if err != nil {
 		return fmt.Errorf("find the working folder, for %s: %w", dumpName, err)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -50,14 +49,13 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 	if err := readSecrets(flags, cfg); err != nil {
 		return err
 	}
-	if hasFile {
-		if err := n.enterDir(flags); err != nil {
-			return err
-		}
+	if err := n.chooseDir(flags, hasFile); err != nil {
+		return err
 	}
 	if err := n.configure(cmd); err != nil {
 		return err
 	}
+	notes = append(notes, n.persistenceNotes(flags)...)
 	for _, note := range append(notes, withoutEffect(flags, cfg)...) {
 		fmt.Fprintln(cmd.OutOrStdout(), note)
 	}
@@ -70,22 +68,45 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-// enterDir makes dir the working folder, as Redis does: other paths of its files are relative to that.
-func (n *nodeStart) enterDir(flags *pflag.FlagSet) (err error) {
-	m, wantsLog := &n.member, flags.Changed("appendonly") && bool(n.appendOnly)
-	if m.Dir != "" || wantsLog {
-		dir := cmp.Or(m.Dir, ".")
-		if err := cmp.Or(os.MkdirAll(dir, 0o700), os.Chdir(dir)); err != nil {
+// chooseDir decides where the node keeps its data. As in Redis, appendonly yes without a directory means the working
+// directory. With a configuration file, dir also becomes the working directory, because the file's other paths are
+// relative to it.
+func (n *nodeStart) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) {
+	m := &n.member
+	if m.Dir == "" && flags.Changed("appendonly") && bool(n.appendOnly) {
+		if m.Dir, err = os.Getwd(); err != nil {
+			return fmt.Errorf("find the working directory, for --appendonly yes: %w", err)
+		}
+	}
+	if m.Dir != "" && (hasFile || m.isolated) {
+		if err := os.MkdirAll(m.Dir, 0o700); err != nil {
 			return fmt.Errorf("--dir: %w", err)
 		}
-		if m.Dir, err = os.Getwd(); m.isolated && !wantsLog {
-			m.Dir = "" // it only saves its keys there
-		}
 	}
-	if m.Dir == "" && n.cfg.Dump.Sync != "" { // Redis's usual file has it without a log too
-		n.cfg.Settings["appendfsync"], n.cfg.Dump.Sync = n.cfg.Dump.Sync, ""
+	if m.Dir != "" && hasFile {
+		if err := os.Chdir(m.Dir); err != nil {
+			return fmt.Errorf("--dir: %w", err)
+		}
+		m.Dir, err = os.Getwd()
 	}
 	return err
+}
+
+// persistenceNotes returns a line for each persistence option that was given, but has no effect on this node.
+func (n *nodeStart) persistenceNotes(flags *pflag.FlagSet) (notes []string) {
+	names, why := []string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"}, "appendonly is no"
+	switch {
+	case n.member.Witness:
+		names, why = append(names, "appendonly", "save", "dbfilename"), "a witness stores no keys"
+	case n.member.Dir != "" && !n.cfg.Dump.NoLog:
+		return nil
+	}
+	for _, name := range names {
+		if f := flags.Lookup(name); f.Changed {
+			notes = append(notes, origin(f)+" has no effect: "+why)
+		}
+	}
+	return notes
 }
 
 // configure completes the node's configuration.
@@ -105,11 +126,11 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 		return err
 	}
 	cfg.PortGiven, cfg.Console.Given = flags.Changed("port"), flags.Changed("console-port")
+	cfg.Dump.NoLog = !bool(n.appendOnly)
 	if err := n.member.apply(cfg, cmd); err != nil {
 		return err
 	}
-	cfg.Dump.NoLog = !bool(n.appendOnly)
-	err := keepKeys(cfg, n.save, flags.Changed("save"))
+	err := keepKeys(cfg, n.member.Dir, n.save, flags.Changed("save"))
 	cfg.Dump.Read = cfg.Dump.Read || inFile(flags.Lookup("save")) // Redis reads its file without save points too
 	return err
 }

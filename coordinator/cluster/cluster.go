@@ -155,6 +155,9 @@ func (c *Cluster) resume(ctx context.Context) error {
 		return fmt.Errorf("--dir %s is of a node of cluster %q: give --cluster %[2]s, or another --dir for cluster %q",
 			c.o.Dir, name, c.o.Cluster)
 	}
+	if id != "" && c.o.Isolated && len(c.Directory().Members) > 1 {
+		return fmt.Errorf("--dir %s belongs to a cluster of several nodes: leave out --isolated, or give another --dir", c.o.Dir)
+	}
 	if id != "" {
 		return nil
 	}

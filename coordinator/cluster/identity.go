@@ -74,7 +74,7 @@ func open(o *Options) (id identity, h *folder, err error) {
 	h = &folder{dir: o.Dir}
 	h.lock, err = disk.OpenOS(filepath.Join(o.Dir, logDir))
 	if errors.Is(err, disk.ErrInUse) {
-		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own", o.Dir)
+		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", o.Dir)
 	}
 	if err != nil {
 		return id, nil, fmt.Errorf("--dir %s: %w", o.Dir, err)

@@ -83,7 +83,7 @@ func (c *Cluster) startMembership() error {
 	c.membership, err = membership.Start(membership.Config{
 		Name: c.o.Name, Bind: c.o.Bind, Port: c.o.GossipPort, BasePort: c.o.basePort, Advertise: c.o.Host, Key: c.o.GossipKey,
 		Cluster: c.o.Cluster, ClusterID: origin, ID: c.id.ID, Incarnation: c.incarnation,
-		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), StreamPort: c.o.StreamPort, Zone: c.o.Zone, Part: membership.Part{Witness: c.o.Witness},
+		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), StreamPort: c.o.StreamPort, Zone: c.o.Zone, Part: membership.Part{Witness: c.o.Witness, Isolated: c.o.Isolated},
 		Logger: c.o.Logger, OnChange: func(all []membership.Member) {
 			c.nodes.update(all)
 			c.store.stir()

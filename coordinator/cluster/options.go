@@ -77,6 +77,8 @@ type Disk interface {
 type Founding struct {
 	// Witness: the node founds none. It votes in the one that it joins, and never has shards.
 	Witness bool
+	// Isolated makes the node a cluster of its own: it joins no other node, and no other node can join it.
+	Isolated bool
 	// Shards is how many shards it has.
 	Shards int
 	// Settings are pairs of name and value. A cluster that this node joins must have them, too: else Start

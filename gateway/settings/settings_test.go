@@ -97,7 +97,7 @@ func TestRefusals(t *testing.T) {
 		{[]string{"protected-mode", "maybe"}, failed("protected-mode", "argument must be 'yes' or 'no'")},
 		{[]string{"loglevel", "x"}, failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning")},
 		{[]string{"notify-keyspace-events", "KQ"}, failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")},
-		{[]string{"appendonly", "yes"}, failed("appendonly", "start the node with --dir, and with --appendonly yes or no")},
+		{[]string{"appendonly", "yes"}, failed("appendonly", "restart the node with --appendonly yes or no")},
 		{[]string{"save", "900"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "0 1"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "1 -1"}, failed("save", "Invalid save parameters")},

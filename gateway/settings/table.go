@@ -171,7 +171,7 @@ var table = slices.Concat([]parameter{
 	{name: "save", kind: savePoints{}},
 	{name: "dir", scope: node, kind: words{}, only: protected},
 	{name: "dbfilename", scope: node, kind: fileName{}, start: "dump.rdb", only: protected},
-	{name: "appendonly", scope: node, kind: toggle{}, start: "no", only: "start the node with --dir, and with --appendonly yes or no"},
+	{name: "appendonly", scope: node, kind: toggle{}, start: "no", only: "restart the node with --appendonly yes or no"},
 	{name: "appendfilename", scope: node, kind: fileName{}, start: "appendonly.aof", immutable: true}, // where a Redis has left its log
 	{name: "appenddirname", scope: node, kind: fileName{}, start: "appendonlydir", immutable: true},
 	{name: "appendfsync", kind: choice{"everysec", "always", "no"}, start: "everysec"},
