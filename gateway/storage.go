@@ -41,6 +41,7 @@ type storage struct {
 	links    links
 
 	checkpoints
+	pruning atomic.Bool // pruneSetAside is at work, or has finished
 
 	mu    sync.Mutex
 	found *persist.Restored // what the last process has left, as far as no shard has taken it
@@ -101,7 +102,10 @@ func (s *storage) open(cfg *Config) error {
 }
 
 // hasLog reports whether a node with appendonly yes has stored its data in dir.
-func hasLog(dir string) bool { return persist.Exists(filepath.Join(dir, dataDir)) }
+func hasLog(dir string) bool {
+	_, ok := persist.Created(filepath.Join(dir, dataDir))
+	return ok
+}
 
 // errLogIgnored refuses to start without the append-only log in dir, because any snapshot file beside it may be older.
 func errLogIgnored(dir string) error {
@@ -112,9 +116,12 @@ func errLogIgnored(dir string) error {
 // restore reads what the last process has left in the directory, and starts to write there. progress gets texts for
 // people. outcomes is persist.Options.Outcomes.
 func (s *storage) restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
+	if data := filepath.Join(s.dir, dataDir); persist.Foreign(data) {
+		return fmt.Errorf("%s holds files that are not Troupe's: give the node a directory of its own with --dir", data)
+	}
 	fs, err := disk.OpenOS(filepath.Join(s.dir, dataDir))
 	if errors.Is(err, disk.ErrInUse) {
-		return fmt.Errorf("--dir %s is in use by another node: give each node its own", s.dir)
+		return fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", s.dir)
 	}
 	if err != nil {
 		return fmt.Errorf("--dir %s: %w", s.dir, err)
@@ -204,7 +211,7 @@ func (s *storage) Kept() (all []directory.Kept) {
 func (s *storage) SetAside() (where string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	where = filepath.Join(s.dir, setAsideDir+strconv.FormatInt(time.Now().Unix(), 10))
+	where = filepath.Join(s.dir, setAsideDir+strconv.FormatInt(time.Now().UnixMilli(), 10))
 	if err := os.Rename(filepath.Join(s.dir, dataDir), where); err != nil {
 		return "", err
 	}
@@ -221,6 +228,9 @@ func (s *storage) SetAside() (where string, err error) {
 	s.past, err = coordinator.NewPast(0, &s.found.State)
 	err = errors.Join(err, s.lock.Close())
 	s.lock = fs
+	if err := persist.ReleaseReserved(where); err != nil {
+		s.logger.Warn("cannot release reserved disk space", "directory", where, "error", err)
+	}
 	return where, err
 }
 
@@ -251,7 +261,9 @@ func (s *storage) bring(data []*keyspace.Keyspace, epochs []uint64) error {
 func (s *storage) obey(l *settings.LogSettings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.settings.Store(l)
+	if old := s.settings.Swap(l); old != nil && *old != *l && s.dir == "" && s.logger != nil {
+		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect on this node, because appendonly is no")
+	}
 	if s.store != nil {
 		s.store.SetPolicy(policies[l.Sync])
 	}

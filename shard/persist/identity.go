@@ -3,8 +3,6 @@ package persist
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/disk"
@@ -12,12 +10,6 @@ import (
 
 // identityName is the file with the random number of a directory, by which an empty one is told from one with data.
 const identityName = "identity"
-
-// Exists reports whether a Store has been opened in a directory of the operating system.
-func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, identityName))
-	return err == nil
-}
 
 // identify returns the number of the directory, or gives it one.
 func identify(fs disk.FS, names []string) (uint64, error) {

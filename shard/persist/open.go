@@ -46,6 +46,11 @@ func Open(o Options) (*Store, *Restored, error) {
 		if err := syncLeft(o.FS, g.name()); err != nil {
 			return nil, nil, err
 		}
+		if g.size >= int64(magicBytes) { // A process that crashed has not released the space that it had reserved.
+			if err := o.FS.Truncate(g.name(), g.size); err != nil {
+				return nil, nil, err
+			}
+		}
 	}
 	s, err := start(o, l.segments, l.end)
 	if err != nil {

@@ -1,0 +1,64 @@
+package persist
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// The functions in this file work on a directory of the operating system that no Store has open.
+
+// ownName matches the names of all files that a Store creates.
+var ownName = regexp.MustCompile(`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
+
+// Created returns when a Store was first opened in dir. ok is false if that has never happened.
+func Created(dir string) (at time.Time, ok bool) {
+	info, err := os.Stat(filepath.Join(dir, identityName))
+	if err != nil {
+		return at, false
+	}
+	return info.ModTime(), true
+}
+
+// Foreign reports whether dir has never held a Store and contains files of something else.
+func Foreign(dir string) bool {
+	if _, ok := Created(dir); ok {
+		return false
+	}
+	entries, _ := os.ReadDir(dir) // Opening the store reports the error.
+	for _, e := range entries {
+		if name := e.Name(); !ownName.MatchString(name) && name != "lost+found" && !strings.HasPrefix(name, ".") {
+			return true
+		}
+	}
+	return false
+}
+
+// ReleaseReserved frees the disk space that was reserved beyond the end of the log segments in dir.
+func ReleaseReserved(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if info, statErr := e.Info(); statErr == nil && ownName.MatchString(e.Name()) && filepath.Ext(e.Name()) == ".log" {
+			err = errors.Join(err, os.Truncate(filepath.Join(dir, e.Name()), info.Size()))
+		}
+	}
+	return err
+}
+
+// Remove deletes the files of a Store, and then dir itself. Any other file stays, and makes Remove fail. The identity is
+// deleted last, so that Created still finds a directory whose removal was interrupted.
+func Remove(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if ownName.MatchString(e.Name()) && e.Name() != identityName {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(filepath.Join(dir, identityName)), os.Remove(dir))
+}
