@@ -109,6 +109,7 @@ const (
 	errTTL      reply.Error = "ERR Invalid TTL value, must be >= 0"
 	errFooter   reply.Error = "ERR DUMP payload version or checksum are wrong"
 	errPayload  reply.Error = "ERR Bad data format"
+	errTooLarge reply.Error = "OOM command not allowed when used memory > 'maxmemory'."
 )
 
 // restoreLoop is from how many bytes on a payload leaves the event loop.
@@ -147,6 +148,9 @@ func restore(t *saga.Tx) {
 	case errors.Is(err, rdb.ErrFooter):
 		t.Out.Error(errFooter)
 		return
+	case errors.Is(err, rdb.ErrTooLarge):
+		t.Out.Error(errTooLarge)
+		return
 	case errors.Is(err, rdb.ErrNotThere):
 		t.Out.Error(errPayload + ": " + reply.Error(errors.Unwrap(err).Error()))
 		return
@@ -171,17 +175,39 @@ func restore(t *saga.Tx) {
 // readOnce reads the payload. If it has several parts it keeps none of them, as it may stand for far more bytes than
 // it has.
 func readOnce(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
-	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), false, func(ops []byte) []byte {
+	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
 		first = ops
-		parts++
+		if parts++; parts == 2 {
+			t.Way().LeaveLoop() // a short payload can stand for a large value
+		}
 		return ops
 	})
 	return first, parts, err
 }
 
+// Like any other write, RESTORE may exceed maxmemory by about the size of its request: restoreGrowth times the payload,
+// plus restoreSlack bytes.
+const (
+	restoreGrowth = 4
+	restoreSlack  = 1 << 20
+)
+
+// restoreLimit returns how many bytes of memory the restored value may take, or 0 if there is no limit.
+func restoreLimit(t *saga.Tx) int64 {
+	cfg := t.Env().Config.Load()
+	available := cfg.MaxMemory
+	if available == 0 {
+		return 0
+	}
+	if cfg.Policy == keyspace.NoEviction {
+		available -= t.Env().Memory.Used()
+	}
+	return max(available, restoreGrowth*int64(len(t.Args[3]))+restoreSlack)
+}
+
 // loadParts gives the key a value that has several parts. The payload has no error.
 func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
-	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), true, func(ops []byte) []byte {
+	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), 0, true, func(ops []byte) []byte {
 		args := [][]byte{nil, entry.Name, ops}
 		if parts--; parts == 0 {
 			args = append(args, last...)

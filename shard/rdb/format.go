@@ -16,6 +16,7 @@ func known(version int) bool {
 
 // Opcodes stand where the type of a key's value does otherwise.
 const (
+	opVendor       = 243 // in Redis the metadata of a key, in Valkey a slot migration
 	opSlotInfo     = 244 // slot, keys, keys that expire
 	opFunction     = 245 // source of a library
 	opOldFunction  = 246 // as Redis 7.0's release candidates wrote it
@@ -57,6 +58,9 @@ const (
 	typeOldHashPackTTL = 23
 	typeHashTTL        = 24
 	typeHashPackTTL    = 25
+	typeStream4        = 26 // Redis 8.6 adds the state of idempotent producers
+	typeStream5        = 27 // Redis 8.8 adds the entries that XNACK has released
+	typeArray          = 28
 )
 
 // The containers of a node of typeListNodes.

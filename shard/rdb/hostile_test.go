@@ -18,7 +18,7 @@ import (
 // restored gives a keyspace the value of a payload.
 func restored(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
 	var parts [][]byte
-	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, false, func(ops []byte) []byte {
+	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, cfg.MaxMemory, false, func(ops []byte) []byte {
 		parts = append(parts, ops)
 		return nil
 	})
@@ -74,6 +74,9 @@ var hostile = map[string]string{
 	"a stream whose node is no listpack":      "\x0f\x01\x10aaaaaaaaaaaaaaaa\x01b\x01\x01\x01\x00",
 	"an entry that is pending for nobody":     "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x01aaaaaaaaaaaaaaaabbbbbbbb\x01\x00",
 	"an entry that only a consumer has":       "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x01\x01caaaaaaaa\x01bbbbbbbbbbbbbbbb",
+	"a group twice":                           "\x0f\x00\x00\x01\x01\x02\x01g\x00\x00\x00\x00\x01g\x00\x00\x00\x00",
+	"a consumer twice":                        "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x02\x01caaaaaaaa\x00\x01caaaaaaaa\x00",
+	"a negative number of added entries":      "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00",
 	"an unknown type":                         "\x63\x01",
 	"a module":                                "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
 	"a hash whose fields expire":              "\x19\x01",

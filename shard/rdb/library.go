@@ -1,6 +1,9 @@
 package rdb
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // maxLibraries and maxLibraryBytes bound the libraries of functions in a file or a payload.
 const (
@@ -8,7 +11,11 @@ const (
 	maxLibraryBytes = 4 << 20
 )
 
-var errNoLibrary = errors.New("given type is not a function")
+var (
+	errNoLibrary = errors.New("given type is not a function")
+	errLibraries = fmt.Errorf("more than %d libraries of functions, or more than %d bytes of them",
+		maxLibraries, maxLibraryBytes)
+)
 
 // Libraries writes the code of libraries of functions.
 func (w *Writer) Libraries(codes []string) { w.write(encodeLibraries(&w.e, codes)) }
@@ -28,13 +35,16 @@ func ReadLibraries(payload []byte) (codes []string, err error) {
 	if !hasFooter(payload) {
 		return nil, ErrFooter
 	}
-	d := decoder{source: source{buf: payload[:len(payload)-footerBytes]}}
+	d := decoder{source: source{buf: payload[:len(payload)-footerBytes], budget: budget{limit: maxLibraryBytes}}}
 	for d.err == nil && d.at < len(d.buf) {
 		op := d.byte()
 		if op != opFunction && op != opOldFunction {
 			return nil, errNoLibrary
 		}
 		codes = appendLibrary(codes, &d, op)
+	}
+	if errors.Is(d.err, ErrTooLarge) {
+		return nil, errLibraries
 	}
 	return codes, d.err
 }
@@ -55,7 +65,7 @@ func appendLibrary(codes []string, d *decoder, op byte) []string {
 		size += len(code)
 	}
 	if len(codes) > maxLibraries || size > maxLibraryBytes {
-		d.fail("more than %d libraries of functions, or more than %d bytes of them", maxLibraries, maxLibraryBytes)
+		d.fail("%w", errLibraries)
 	}
 	return codes
 }

@@ -1,5 +1,7 @@
 package rdb
 
+import "slices"
+
 // moduleName returns the name in a module's number: nine characters of six bits each, then its version.
 func moduleName(id uint64) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
@@ -8,4 +10,39 @@ func moduleName(id uint64) string {
 		name[i] = letters[id>>(58-6*i)&63]
 	}
 	return string(name[:])
+}
+
+// The tags that precede each item of a module's data.
+const (
+	moduleEnd = iota
+	moduleSigned
+	moduleUnsigned
+	moduleFloat
+	moduleDouble
+	moduleString
+)
+
+// skipModuleData reads the data that a module stores outside of keys, and records the module's name. Modules write such
+// data even if they were never used, so it must not prevent the keys from loading.
+func (r *reader) skipModuleData() {
+	name := moduleName(r.length())
+	if !slices.Contains(r.SkippedModules, name) && len(r.SkippedModules) < maxProperties {
+		r.SkippedModules = append(r.SkippedModules, name)
+	}
+	for r.err == nil {
+		switch tag := r.length(); tag {
+		case moduleEnd:
+			return
+		case moduleSigned, moduleUnsigned:
+			r.length()
+		case moduleFloat:
+			r.bytes(4)
+		case moduleDouble:
+			r.bytes(8)
+		case moduleString:
+			r.text()
+		default:
+			r.fail("the data of the module %s has an item with the unknown tag %d", name, tag)
+		}
+	}
 }

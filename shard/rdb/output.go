@@ -139,7 +139,8 @@ func (o *output) enlarge() {
 			return true
 		})
 	case keyspace.SortedSet:
-		o.zset.Each(func(member []byte, score float64) { o.element(member, zset.AppendScore(o.score[:0], score)) })
+		var text [zset.ScoreBytes]byte // not o.score, which may hold the score of the element that is being added
+		o.zset.Each(func(member []byte, score float64) { o.element(member, zset.AppendScore(text[:0], score)) })
 	default:
 		items := sequence{rest: o.pack.Entries(), form: inListpack}
 		for name, ok := items.next(); ok; name, ok = items.next() {

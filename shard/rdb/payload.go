@@ -30,12 +30,17 @@ func hasFooter(payload []byte) bool {
 // ReadPayload reads the payload of DUMP as the value of a key, of any version that Read takes too. It gives take the
 // operations for it, in parts, each of which may have an Import of its own. take returns the memory for the next one,
 // or nil. What take gets is right only if there is no error in the end. Who reads a payload again, which had none, says so.
-func ReadPayload(payload []byte, key *keyspace.Entry, cfg *engine.Config, again bool, take func(ops []byte) (next []byte)) error {
+// The error wraps ErrTooLarge if the value needs more than limit bytes of memory; a limit of 0 allows any size.
+func ReadPayload(
+	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, again bool, take func(ops []byte) (next []byte),
+) error {
 	end := len(payload) - footerBytes
 	if !again && (end < 1 || !hasFooter(payload)) {
 		return ErrFooter
 	}
 	d := decoder{source: source{buf: payload[:end]}, output: output{Entry: *key, cfg: cfg, strict: !again}}
+	d.budget = budget{limit: limit, atomic: true}
+	d.valkey = binary.LittleEndian.Uint16(payload[end:]) >= firstValkey
 	d.full = func() {
 		if len(d.ops) >= batch {
 			d.ops = d.AppendMore(take(d.ops)[:0], d.kind, cfg.ListMaxSize)

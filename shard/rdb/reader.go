@@ -34,6 +34,10 @@ type Options struct {
 	Take func(shard int, ops []byte) (next []byte, err error)
 	// Progress, if not nil, is told now and then how many more keys were read.
 	Progress func(keys int)
+	// MaxValue is how many bytes of memory one value may take. 0 allows any size.
+	MaxValue int64
+	// Strict finds repeated elements in large collections too. Without it the keyspace.Import finds them.
+	Strict bool
 }
 
 // Summary is what a file had.
@@ -46,6 +50,10 @@ type Summary struct {
 	Properties map[string]string
 	Libraries  []string // the code of libraries of functions
 	Rest       []byte   // what was read beyond the end of the file
+	// SkippedModules names the modules whose data outside of keys, such as index definitions, was left out.
+	SkippedModules []string
+	// Memory estimates how many bytes the keys of each shard take. The estimate is on the low side.
+	Memory []int64
 }
 
 // Error tells where a file or a payload is wrong.
@@ -85,7 +93,8 @@ type reader struct {
 func Read(in io.Reader, o Options) (*Summary, error) {
 	r := &reader{Options: o, batches: make([][]byte, o.Shards)}
 	r.cfg, r.in, r.buf = o.Config, in, make([]byte, 0, readBuffer)
-	r.full = r.takeFull
+	r.full, r.strict, r.budget.limit = r.takeFull, o.Strict, o.MaxValue
+	r.Memory = make([]int64, o.Shards)
 	r.Properties = map[string]string{}
 	r.begin()
 	for r.err == nil && r.next() {
@@ -125,12 +134,15 @@ func (r *reader) begin() {
 	case !known(version):
 		r.fail("version %d of RDB files, and the newest that can be read is %d", version, Newest)
 	}
-	r.Version = version
+	r.Version, r.valkey = version, version >= firstValkey
 	r.forget()
 }
 
 // forget forgets what was said about the last key.
-func (r *reader) forget() { r.Expiry, r.idle, r.often, r.key = 0, -1, -1, r.key[:0] }
+func (r *reader) forget() {
+	r.Expiry, r.idle, r.often, r.key = 0, -1, -1, r.key[:0]
+	r.resetBudget()
+}
 
 // next reads up to the end of the next key, and tells whether there may be another.
 func (r *reader) next() bool {
@@ -166,7 +178,13 @@ func (r *reader) next() bool {
 	case opFunction, opOldFunction:
 		r.Libraries = appendLibrary(r.Libraries, &r.decoder, op)
 	case opModuleAux:
-		r.fail("data of the module %s, which %w", moduleName(r.length()), ErrNotThere)
+		r.skipModuleData()
+	case opVendor:
+		if r.valkey {
+			r.fail("the source was in the middle of a slot migration: wait for its end")
+		} else {
+			r.fail("metadata that a module has attached to a key, which %w", ErrNotThere)
+		}
 	default:
 		r.entry(op)
 	}
@@ -223,6 +241,7 @@ func (r *reader) entry(kind byte) {
 		r.Expired++
 	default:
 		r.Keys++
+		r.Memory[r.shard] += int64(len(r.key)) + tableOverhead + r.budget.stored
 	}
 	if r.batches[r.shard] = r.ops; len(r.ops) >= batch {
 		r.take(r.shard)

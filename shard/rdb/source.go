@@ -31,6 +31,7 @@ type source struct {
 	crc    uint64
 	summed int // up to where buf is in crc
 	err    error
+	budget budget
 
 	digits [num.MaxIntLen]byte
 	long   []byte // a text that was longer than buf
@@ -172,7 +173,7 @@ func (s *source) compressed() []byte {
 		return nil
 	}
 	packed := s.raw(short)
-	if s.err != nil {
+	if !s.affords(n) {
 		return nil
 	}
 	var ok bool

@@ -22,10 +22,14 @@ const (
 
 const idBytes = 16
 
-// A node may become so many times larger when each entry has names of its own, or leastGrowth bytes.
+// Estimates for the memory budget.
 const (
-	maxGrowth   = 128
-	leastGrowth = 1 << 20
+	// A stream that is loaded keeps the names of its fields once for each node of at most this size.
+	nodeBytes, nodeEntries = 4096, 100
+	// fieldOverhead is the temporary memory for each field of the entry that is being loaded.
+	fieldOverhead = 48
+	// partOverhead is the memory of a group, a consumer or a pending entry, without names.
+	partOverhead = 48
 )
 
 func appendID(dst []byte, id stream.ID) []byte {
@@ -118,6 +122,8 @@ type streamReader struct {
 	n     int      // entries
 	names [][]byte // of the node's first entry
 	texts []byte   // of an entry
+	// shared counts the consecutive entries that have the fields in names.
+	shared int
 }
 
 func (d *decoder) stream(kind byte) {
@@ -134,13 +140,43 @@ func (d *decoder) stream(kind byte) {
 		r.node(base, sequenceOf(inListpack, d.text()))
 	}
 	of := r.state(kind)
+	groups := map[string]bool{}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
-		r.group(kind, &of)
+		r.group(kind, &of, r.uniqueName("group", groups))
+	}
+	if kind >= typeStream4 {
+		r.producers()
 	}
 }
 
+// producers reads the state of idempotent producers, which Redis 8.6 and later write even if XADD IDMP was never used.
+func (r *streamReader) producers() {
+	r.length() // how long an idempotency key is kept
+	r.length() // how many of them are kept
+	if r.length() > 0 {
+		r.fail("a stream with idempotent producers (XADD IDMP), which %w", ErrNotThere)
+	}
+	r.length() // how many idempotent entries were added
+	r.length() // how many duplicates were refused
+}
+
+// uniqueName reads the name of a group or a consumer, which must not be in seen, and adds it to seen.
+func (r *streamReader) uniqueName(what string, seen map[string]bool) string {
+	text := r.text()
+	if !r.charge(0, len(text)) {
+		return ""
+	}
+	name := string(text)
+	if seen[name] {
+		r.fail("a stream has the %s %.100q twice", what, name)
+	}
+	seen[name] = true
+	return name
+}
+
+// part adds a part other than an entry.
 func (r *streamReader) part(name, val []byte) {
-	if r.err == nil {
+	if r.charge(len(name)+len(val), partOverhead) {
 		r.element(name, val)
 	}
 }
@@ -157,27 +193,29 @@ func (s items) number() int64 {
 
 func (r *streamReader) node(base stream.ID, from *sequence) {
 	s := items{from}
-	n, deleted := s.number(), s.number()
-	r.names = r.names[:0]
-	for i := s.number(); i > 0 && !s.bad; i-- {
+	live, deleted := s.number(), s.number()
+	r.names, r.shared = r.names[:0], 0
+	for i := s.fieldCount(r); i > 0 && !s.bad; i-- {
 		name, ok := s.next()
 		s.bad = s.bad || !ok
 		r.names = append(r.names, slices.Clone(name))
 	}
-	s.bad = s.bad || s.number() != 0 || n < 0 || deleted < 0
-	found, grown, most := int64(0), 0, max(leastGrowth, maxGrowth*len(s.rest))
-	for !s.bad && len(s.rest) > 0 {
+	s.bad = s.bad || s.number() != 0
+	for !s.bad && len(s.rest) > 0 && r.err == nil {
 		flags := s.number()
 		id := stream.ID{Ms: base.Ms + uint64(s.number()), Seq: base.Seq + uint64(s.number())}
-		r.entry(s, flags&entrySame != 0)
-		if grown += len(r.texts); grown > most {
-			r.fail("the names of a stream's fields are repeated without end")
-			return
-		}
-		if s.number(); s.bad || flags&entryDeleted != 0 {
+		fields, stored := r.entry(s, flags&entrySame != 0)
+		s.number() // the number of elements of the entry, for reading backwards
+		if flags&entryDeleted != 0 {
+			deleted--
+			r.shared = 0
+			r.charge(len(r.texts), 0)
 			continue
 		}
-		if r.n > 0 && id.Compare(r.last) <= 0 {
+		if s.bad = s.bad || fields == 0; s.bad || !r.charge(idBytes+len(r.texts), stored) {
+			break
+		}
+		if id.Compare(r.last) <= 0 {
 			r.fail("the entries of a stream are not in order")
 			return
 		}
@@ -186,24 +224,34 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 		}
 		r.last = id
 		r.n++
-		found++
-		r.part(r.build.Entry(id, r.texts))
+		live--
+		r.element(r.build.Entry(id, r.texts))
 	}
-	if s.bad || found != n {
+	if s.bad || live != 0 || deleted != 0 {
 		r.fail("a node of a stream is damaged")
 	}
 }
 
-// entry reads the fields of an entry.
-func (r *streamReader) entry(s items, same bool) {
-	r.texts = r.texts[:0]
-	fields := int64(len(r.names))
-	if !same {
-		fields = s.number()
+// fieldCount reads a number of fields. The node must be able to hold them, and so must the budget.
+func (s items) fieldCount(r *streamReader) int {
+	n := s.number()
+	if s.bad = s.bad || n < 0 || n > int64(len(s.rest)) || !r.affords(int(n)*fieldOverhead); s.bad {
+		return 0
 	}
-	for i := int64(0); i < fields && !s.bad; i++ {
+	return int(n)
+}
+
+// entry reads the fields of an entry into r.texts. It returns their number and an estimate of the entry's memory.
+func (r *streamReader) entry(s items, same bool) (fields, stored int) {
+	r.texts = r.texts[:0]
+	if fields = len(r.names); !same {
+		fields = s.fieldCount(r)
+	}
+	nameBytes := 0
+	for i := 0; i < fields && !s.bad; i++ {
 		if same {
 			r.texts = stream.AppendText(r.texts, r.names[i])
+			nameBytes += len(r.names[i])
 		} else {
 			name, ok := s.next()
 			s.bad = s.bad || !ok
@@ -213,6 +261,14 @@ func (r *streamReader) entry(s items, same bool) {
 		s.bad = s.bad || !ok
 		r.texts = stream.AppendText(r.texts, val)
 	}
+	stored = len(r.texts) - nameBytes + packedOverhead
+	if perNode := min(max((nodeBytes-nameBytes)/stored, 1), nodeEntries); r.shared%perNode == 0 {
+		stored += nameBytes
+	}
+	if r.shared++; !same {
+		r.shared = 0
+	}
+	return fields, stored
 }
 
 func (r *streamReader) id() stream.ID { return stream.ID{Ms: r.length(), Seq: r.length()} }
@@ -224,7 +280,7 @@ func (r *streamReader) state(kind byte) (of stream.State) {
 		r.id() // the first
 		of.Deleted, of.Added = r.id(), int64(r.length())
 	}
-	if entries != uint64(r.n) || r.n > 0 && of.Last.Compare(r.last) < 0 {
+	if entries != uint64(r.n) || of.Added < int64(r.n) || r.n > 0 && of.Last.Compare(r.last) < 0 {
 		r.fail("a stream has other entries than it says")
 	}
 	r.part(r.build.State(&of))
@@ -236,7 +292,8 @@ type delivery struct{ time, count int64 }
 
 func (r *streamReader) rawID() stream.ID {
 	var b [idBytes]byte
-	copy(b[copy(b[:], r.bytes(8)):], r.bytes(8))
+	copy(b[:8], r.bytes(8))
+	copy(b[8:], r.bytes(8))
 	return idOf(b[:])
 }
 
@@ -253,8 +310,7 @@ func (r *streamReader) estimate(last stream.ID, of *stream.State) int64 {
 	return -1
 }
 
-func (r *streamReader) group(kind byte, of *stream.State) {
-	name := string(r.text())
+func (r *streamReader) group(kind byte, of *stream.State, name string) {
 	last := r.id()
 	read := r.estimate(last, of)
 	if kind != typeStream {
@@ -263,12 +319,18 @@ func (r *streamReader) group(kind byte, of *stream.State) {
 	r.part(r.build.Group(name, last, max(read, -1)))
 	pending := map[stream.ID]delivery{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
-		pending[r.rawID()] = delivery{int64(r.uint64()), int64(min(r.length(), math.MaxInt64))}
+		id := r.rawID()
+		if _, twice := pending[id]; twice {
+			r.fail("an entry is pending twice")
+		}
+		pending[id] = delivery{int64(r.uint64()), int64(min(r.length(), math.MaxInt64))}
+		r.affords(len(pending) * partOverhead)
 	}
+	consumers := map[string]bool{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
-		name := string(r.text())
+		name := r.uniqueName("consumer", consumers)
 		seen := int64(r.uint64())
-		if kind == typeStream3 {
+		if kind >= typeStream3 {
 			r.uint64() // when it was last active
 		}
 		r.part(r.build.Consumer(name, seen))
@@ -282,6 +344,9 @@ func (r *streamReader) group(kind byte, of *stream.State) {
 			delete(pending, id)
 			r.part(r.build.Pending(id, d.time, d.count))
 		}
+	}
+	if kind >= typeStream5 && r.length() > 0 {
+		r.fail("a stream with entries that XNACK has released, which %w", ErrNotThere)
 	}
 	if len(pending) > 0 {
 		r.fail("an entry is pending for no consumer")

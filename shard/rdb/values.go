@@ -10,7 +10,8 @@ import (
 type decoder struct {
 	source
 	output
-	name []byte // of an element
+	name   []byte // of an element
+	valkey bool   // the input has a version of Valkey, which numbers its newer types differently
 }
 
 // kinds are the types that have elements, and how small collections are written in them.
@@ -30,10 +31,13 @@ var kinds = map[byte]struct {
 // value reads a value of the given type. empty tells that it is a collection without elements.
 func (d *decoder) value(kind byte) (empty bool) {
 	if kind == typeString {
-		d.str(d.text())
+		if text := d.text(); d.charge(len(text), len(text)) {
+			d.str(text)
+		}
 		return false
 	}
-	if kind == typeStream || kind == typeStream2 || kind == typeStream3 {
+	if kind == typeStream || kind == typeStream2 || kind == typeStream3 ||
+		!d.valkey && (kind == typeStream4 || kind == typeStream5) {
 		d.stream(kind)
 		return false
 	}
@@ -69,13 +73,27 @@ func (d *decoder) check(err error) {
 
 // refuse names a type of value that cannot be read.
 func (d *decoder) refuse(kind byte) {
-	switch kind {
-	case typeOldModule, typeModule:
+	switch {
+	case kind == typeOldModule || kind == typeModule:
 		d.fail("a value of the module %s, which %w", moduleName(d.length()), ErrNotThere)
-	case typeOldHashTTL, typeOldHashPackTTL, typeHashTTL, typeHashPackTTL:
+	case kind == typeOldHashTTL, !d.valkey && kind >= typeOldHashPackTTL && kind <= typeHashPackTTL:
 		d.fail("a hash whose fields expire, which %w", ErrNotThere)
+	case !d.valkey && kind == typeArray:
+		d.fail("an array, which %w", ErrNotThere)
 	default:
 		d.fail("a value of the unknown type %d", kind)
+	}
+}
+
+// addElement charges an element to the budget and adds it to the collection.
+func (d *decoder) addElement(name, val []byte) {
+	size := len(name) + len(val) + packedOverhead
+	stored := size
+	if d.large && d.kind != keyspace.List {
+		stored += tableOverhead
+	}
+	if d.charge(size, stored) {
+		d.check(d.add(name, val))
 	}
 }
 
@@ -92,9 +110,7 @@ func (d *decoder) elements(kind byte) {
 		case typeOldSortedSet:
 			val = d.oldScore()
 		}
-		if d.err == nil {
-			d.check(d.add(d.name, val))
-		}
+		d.addElement(d.name, val)
 	}
 }
 
@@ -134,7 +150,7 @@ func (d *decoder) nodes(kind, form byte) {
 		case container == nodePacked:
 			d.sequence(sequenceOf(form, text))
 		case container == nodePlain && len(text) > 0:
-			d.check(d.add(text, nil))
+			d.addElement(text, nil)
 		default:
 			d.fail("a list has a node of %d bytes and the kind %d", len(text), container)
 		}
@@ -158,7 +174,7 @@ func (d *decoder) sequence(s *sequence) {
 				return
 			}
 		}
-		d.check(d.add(name, val))
+		d.addElement(name, val)
 	}
 	if d.err == nil && !s.whole() {
 		d.fail("a small %v is damaged", d.kind)
@@ -177,7 +193,7 @@ func (d *decoder) integers() {
 	}
 	var digits [num.MaxIntLen]byte
 	intset.Set(text).All(func(v int64) bool {
-		d.check(d.add(num.AppendInt(digits[:0], v), nil))
+		d.addElement(num.AppendInt(digits[:0], v), nil)
 		return d.err == nil
 	})
 }
