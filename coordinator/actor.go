@@ -7,6 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -19,7 +20,8 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	env.Pulse.Clock = func() int64 { return clock.Now().Milliseconds() }
 	env.Dial = dial
 	n.Join()
-	pid, err := s.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return supervisor{} }), "coordinators")
+	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
+	pid, err := s.Root.SpawnNamed(props, "coordinators")
 	if err != nil {
 		return nil, fmt.Errorf("spawn coordinators: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/system"
 )
 
 // beat is what the node does unasked, as a message.
@@ -40,7 +41,7 @@ func (h *heart) Receive(ctx actor.Context) {
 // spawnHeart starts the gateway's actor and returns how to send it a beat.
 func (g *Gateway) spawnHeart() (send func(beat), err error) {
 	root := g.Node.System.Root
-	props := actor.PropsFromProducer(func() actor.Actor { return &heart{gateway: g} })
+	props := actor.PropsFromProducer(func() actor.Actor { return &heart{gateway: g} }, system.AlwaysRestart())
 	pid, err := root.SpawnNamed(props, "gateway")
 	if err != nil {
 		return nil, fmt.Errorf("spawn gateway: %w", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/mailbox"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -56,15 +57,16 @@ func (h *Handle) Tell(message any) { h.root.Send(h.PID, message) }
 // have a type of its own.
 type Func func(*engine.Engine)
 
-// Spawn starts a shard actor named "shard-<index>" that runs e. A supervised
-// restart keeps the engine and its data.
-func Spawn(system *actor.ActorSystem, index int, e *engine.Engine) (*Handle, error) {
-	h := &Handle{Index: index, Mailbox: mailbox.New(), Engine: e, root: system.Root}
+// Spawn starts a shard actor named "shard-<index>" that runs e. The actor is restarted after every panic, and
+// keeps the engine and its data.
+func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, error) {
+	h := &Handle{Index: index, Mailbox: mailbox.New(), Engine: e, root: actors.Root}
 	props := actor.PropsFromProducer(
 		func() actor.Actor { return &shell{engine: e} },
 		actor.WithMailbox(func() actor.Mailbox { return h.Mailbox }),
+		system.AlwaysRestart(),
 	)
-	pid, err := system.Root.SpawnNamed(props, fmt.Sprintf("shard-%d", index))
+	pid, err := actors.Root.SpawnNamed(props, fmt.Sprintf("shard-%d", index))
 	if err != nil {
 		return nil, fmt.Errorf("spawn shard %d: %w", index, err)
 	}

@@ -3,6 +3,8 @@ package system
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -36,4 +38,27 @@ type StopFailed struct{}
 // HandleFailure implements actor.SupervisorStrategy.
 func (StopFailed) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, _, _ any) {
 	supervisor.StopChildren(child)
+}
+
+// AlwaysRestart is the option for a top-level actor that the node cannot work without. Proto.Actor's default strategy
+// silently stops an actor that fails more than ten times in ten seconds, and the node would keep its lease and its
+// shards while nobody serves them.
+func AlwaysRestart() actor.PropsOption { return actor.WithGuardian(&alwaysRestart{}) }
+
+// failureLogInterval limits how often one actor's failures are logged, because clients may be able to provoke them.
+const failureLogInterval = time.Second
+
+type alwaysRestart struct {
+	loggedAt atomic.Pointer[time.Time]
+}
+
+// HandleFailure implements actor.SupervisorStrategy.
+func (s *alwaysRestart) HandleFailure(
+	system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, _ any,
+) {
+	if last := s.loggedAt.Load(); last == nil || time.Since(*last) >= failureLogInterval {
+		s.loggedAt.Store(new(time.Now()))
+		system.Logger().Error("actor panicked and was restarted", "actor", child.Id, "panic", reason)
+	}
+	supervisor.RestartChildren(child)
 }

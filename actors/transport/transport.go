@@ -15,6 +15,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/system"
 )
 
 // controlName is the actor that receives everything; nothing else of a node can
@@ -177,7 +178,7 @@ func (t *Transport) start() (err error) {
 	r := remote.NewRemote(t.system, config)
 	startRemote(r, t.system, config)
 	t.remote = r
-	props := actor.PropsFromFunc(t.receive, actor.WithMailbox(actor.Unbounded(&t.inbox)))
+	props := actor.PropsFromFunc(t.receive, actor.WithMailbox(actor.Unbounded(&t.inbox)), system.AlwaysRestart())
 	if t.control, err = t.system.Root.SpawnNamed(props, controlName); err != nil {
 		t.shut()
 	}

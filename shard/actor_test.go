@@ -1,0 +1,32 @@
+package shard_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Proto.Actor's default supervisor stops an actor after ten failures in ten seconds. A shard must keep serving, because
+// its node still holds the lease and nobody else would take the shard over.
+func TestShardSurvivesRepeatedPanics(t *testing.T) {
+	t.Parallel()
+	n := newLimited(t, 1, keyspace.NoEviction, 0, nil)
+	defer n.close()
+	n.do("SET", "k", "v")
+	for i := range 30 {
+		answered := make(chan struct{})
+		n.shards[0].Tell(shard.Func(func(*engine.Engine) { panic("a defect") }))
+		n.shards[0].Tell(shard.Func(func(*engine.Engine) { close(answered) }))
+		select {
+		case <-answered:
+		case <-time.After(20 * time.Second):
+			t.Fatalf("the shard does not answer after %d panics", i+1)
+		}
+	}
+	if got := n.do("STRLEN", "k"); got != ":1" {
+		t.Errorf("STRLEN k: %s", got)
+	}
+}
