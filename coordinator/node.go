@@ -80,7 +80,7 @@ func Start(o Options) (*Node, error) {
 		n.System = system.New(o.Logger)
 	}
 	n.Env = saga.NewEnv(table, directory.Even(0), nil, spanning)
-	n.Env.Log = o.Log
+	n.Env.Log, n.Env.KeyCounters.ID = o.Log, o.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(o.Logger)})
 	n.Env.Config.Store(o.Config)
 	n.Env.Tracking = o.Tracking

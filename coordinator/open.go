@@ -23,6 +23,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 			FirstSlot: first, Slots: slots, Seed: n.o.Seed + uint64(i), Handlers: n.handlers, Effects: n.o.Effects,
 			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i), Closed: n.o.Kept != nil,
 			Memory:   &n.Env.Memory.Memory,
+			Counters: &n.Env.KeyCounters,
 			Tracking: n.o.Tracking,
 		})
 		tally.Join(i, e)

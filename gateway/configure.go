@@ -43,7 +43,6 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 		"requirepass":          cfg.RequirePass,
 		"aclfile":              cfg.Users.File,
 		"enable-debug-command": cfg.EnableDebug,
-		"maxmemory":            cfg.MaxMemory,
 		"maxmemory-policy":     cfg.MaxMemoryPolicy,
 		"save":                 cfg.Dump.Save,
 		"dir":                  cfg.Dump.Dir,
@@ -58,6 +57,8 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	if cfg.Level != nil {
 		start["loglevel"] = settings.LevelWord(cfg.Level.Level())
 	}
+	g.Server.Memory.ContainerLimit = cfg.ContainerMemory
+	maps.Copy(start, memorySettings(cfg))
 	maps.Copy(start, cfg.Settings)
 	start["tls-port"] = strconv.Itoa(g.at.TLSPort)
 	store, err := settings.New(start, machine)
@@ -104,6 +105,9 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	s.Limits.DiskFull = g.storage.store != nil && g.storage.store.Full()
 	users, changed := m.users(s.Users)
 	s.Limits.Users = users
+	if old := g.Server.Limits.Load(); old != nil {
+		s.Limits.FullShards = old.FullShards
+	}
 	if g.Server.Limits.Store(s.Limits); changed {
 		session.UsersChanged(g.Server)
 	}

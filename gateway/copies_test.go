@@ -84,7 +84,7 @@ func TestCopiesCountAsMemory(t *testing.T) {
 	all := func() (n int64) {
 		for _, g := range nodes {
 			m := g.Node.Env.Memory
-			if n += m.Copies(); m.Used() < m.Copies() {
+			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
 				t.Error("the copies do not count")
 			}
 		}
@@ -127,8 +127,8 @@ func TestCopiesNeedRoom(t *testing.T) {
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "copies", 2)
 	eventually(t, "the partner's own copy is made", func() bool { return copied(next) })
-	if copied(d.Self) || partner.Copies() > mb {
-		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Copies())
+	if copied(d.Self) || partner.Replicas.Load() > mb {
+		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Replicas.Load())
 	}
 	keys := 100
 	for ; keys > 10; keys-- {
@@ -142,7 +142,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		}
 		return !copied(d.Self)
 	})
-	eventually(t, "it is freed", func() bool { return partner.Copies() < mb })
+	eventually(t, "it is freed", func() bool { return partner.Replicas.Load() < mb })
 	write(d.Self, 0)
 	write(next, 0)
 }

@@ -78,8 +78,10 @@ type Access struct {
 	Console     ConsoleConfig
 	// ClientFiles are the files that suggested commands name if the node accepts only TLS connections.
 	ClientFiles suggest.Files
-	// MaxMemory and MaxMemoryPolicy are as CONFIG SET takes them.
+	// MaxMemory and MaxMemoryPolicy are as CONFIG SET takes them. An empty MaxMemory is derived from ContainerMemory.
 	MaxMemory, MaxMemoryPolicy string
+	// ContainerMemory is the result of ContainerMemoryLimit: a number of bytes, or 0 if there is no limit.
+	ContainerMemory int64
 	// Settings are the first values of further settings, by name, as CONFIG SET takes them.
 	Settings map[string]string
 }
@@ -93,7 +95,7 @@ const (
 // DefaultConfig returns what a node is started with where nothing else is asked for.
 func DefaultConfig() Config {
 	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, Access: Access{
-		MaxClients: 10000, EnableDebug: "no", MaxMemory: "0", MaxMemoryPolicy: "noeviction",
+		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
 	}}
 }
 
@@ -110,7 +112,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("--maxclients %d: give a number from 1 to %d", c.MaxClients, maxMaxClients)
 	case c.EnableDebug != "no" && c.EnableDebug != "yes" && c.EnableDebug != "local":
 		return fmt.Errorf("--enable-debug-command %s: give no, yes or local", c.EnableDebug)
-	case settings.Refusal("maxmemory", c.MaxMemory) != "":
+	case c.MaxMemory != "" && settings.Refusal("maxmemory", c.MaxMemory) != "":
 		return fmt.Errorf("--maxmemory %s: give a number of bytes, such as 2gb; 0 is no limit", c.MaxMemory)
 	}
 	if why := settings.Refusal("maxmemory-policy", c.MaxMemoryPolicy); why != "" {
@@ -399,7 +401,8 @@ func (g *Gateway) beat(at time.Time, n int) {
 			partner.Expire(p)
 		}
 		partner.Collect(p, tickEvery/4)
-		g.Node.Env.Memory.SetCopies(p.Tick())
+		g.Server.Memory.Backlog.Store(p.Tick())
+		g.ticks.room.observe(g.Node.Env.Where.Load(), at)
 	}
 	if n%reapEvery == 0 {
 		g.storage.checkpoint(g.Node.Env.Shards, Load(g))

@@ -103,6 +103,7 @@ func startPartners(g *Gateway, cfg *Config) {
 		Memory: partner.Memory{
 			Room:  func(n directory.Number) bool { return session.HasRoom(g.Server, n) },
 			Spare: func() int64 { return spare(g) },
+			Node:  &g.Node.Env.Memory.Memory,
 		},
 		Alone: func() bool {
 			d := g.Node.Env.Where.Load()
@@ -114,4 +115,5 @@ func startPartners(g *Gateway, cfg *Config) {
 			return true
 		},
 	})
+	g.Node.Env.Memory.SetReplicaCollector(g.storage.partners.FreeDeleted)
 }

@@ -82,18 +82,23 @@ func (n *limited) do(words ...string) string {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	info := n.table.Lookup(args[0])
+	info, key := n.table.Lookup(args[0]), 1
+	if info == nil {
+		info = n.table.Internal(words[0])
+	} else if len(info.Subs()) > 0 {
+		info, key = info.Sub(args[1]), 2
+	}
 	if n.memory.MakeRoom(nil, &n.cfg.Eviction) == shard.NoRoom && info.Flags&command.DenyOOM != 0 {
 		return "-OOM"
 	}
-	in := slot.Of(args[1])
+	in := slot.Of(args[key])
 	h := n.shards[n.slots.Shard(in)]
 	for !h.Mailbox.TryAcquire() { // it has just been started
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Release()
 	var out reply.Writer
-	if !h.Mailbox.Invoke(&engine.Request{Cmd: info, Slot: in, Key: 1, Args: args, Out: &out, Now: n.now}) {
+	if !h.Mailbox.Invoke(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
 		n.t.Fatal("a command has panicked")
 	}
 	return strings.TrimSpace(string(out.Buf))

@@ -13,13 +13,20 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Memory keeps a node within its maxmemory. It may be used from any goroutine.
+// Memory keeps a node within its maxmemory. It may be used from any goroutine. The section "Memory accounting" of
+// ARCHITECTURE.md describes what counts.
 type Memory struct {
 	engine.Memory
 	shards []*Handle
 	spare  chan *evictor
 	watch  atomic.Pointer[func(all, longest time.Duration)]
+
+	freeReplicas atomic.Pointer[func() (more bool)]
 }
+
+// SetReplicaCollector sets the function that frees a bounded part of the deleted values in the node's replicas, and
+// reports whether calling it again can free more. The function must not block.
+func (m *Memory) SetReplicaCollector(f func() (more bool)) { m.freeReplicas.Store(&f) }
 
 // Watch makes f be told how long it took each time to evict keys, and how long the one that took longest; nil: nobody
 // wants to know.
@@ -46,7 +53,7 @@ type Room uint8
 const (
 	// Enough: no more is in use than maxmemory allows.
 	Enough Room = iota
-	// Scarce: more is in use, and keys are being evicted.
+	// Scarce: more is in use, and keys are being evicted or deleted values are being freed.
 	Scarce
 	// NoRoom: more is in use, and no key may be evicted.
 	NoRoom
@@ -55,6 +62,9 @@ const (
 // MakeRoom evicts keys as long as the node has more in use than it may, and for a bounded time. own is the shard whose
 // mailbox the caller owns, or nil.
 func (m *Memory) MakeRoom(own *Handle, o *engine.Eviction) Room {
+	if m.Over() && m.Freeing() && m.freeDeleted(own) {
+		return Scarce
+	}
 	switch {
 	case !m.Over():
 		return Enough
@@ -80,6 +90,49 @@ func (m *Memory) MakeRoom(own *Handle, o *engine.Eviction) Room {
 	default:
 	}
 	return room
+}
+
+// maxFreeTime is how long one MakeRoom may spend on freeing deleted values.
+const maxFreeTime = 500 * time.Microsecond
+
+// freeDeleted frees deleted values until the node is within its limit. It reports whether it stopped early, because time
+// ran out or a shard was busy. The caller must then neither evict keys nor refuse a write, because the memory is about to
+// become available. own is as in MakeRoom.
+func (m *Memory) freeDeleted(own *Handle) (unfinished bool) {
+	for began := time.Now(); m.Over(); {
+		if time.Since(began) > maxFreeTime {
+			return true
+		}
+		freed, busy := m.freeShards(own)
+		if f := m.freeReplicas.Load(); f != nil && m.FreeingReplicas.Load() > 0 && (*f)() {
+			freed = true
+		}
+		if !freed {
+			return busy && m.Over()
+		}
+	}
+	return false
+}
+
+var freeSome = Func(func(e *engine.Engine) { engine.Free(e) })
+
+// freeShards frees a bounded part of the deleted values in each shard that is not busy.
+func (m *Memory) freeShards(own *Handle) (freed, busy bool) {
+	for _, h := range m.shards {
+		switch {
+		case !h.Engine.Freeing.Load():
+		case h == own:
+			h.Mailbox.Invoke(freeSome)
+			freed = true
+		case h.Mailbox.TryAcquireSpin():
+			h.Mailbox.Invoke(freeSome)
+			h.Mailbox.Release()
+			freed = true
+		default:
+			busy = true
+		}
+	}
+	return freed, busy
 }
 
 // Keep evicts keys while the node has more in use than it may, for about as long as patience says.

@@ -17,6 +17,7 @@ var doors = map[string][]string{
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway"}, // see actorFiles
 	"github.com/tidwall/redcon":               {"shard/reply"},
 	"github.com/yuin/gopher-lua":              {"coordinator/script"},
+	"github.com/KimMachineGun/automemlimit":   {"gateway"},
 	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},
 	"github.com/goreleaser/nfpm/v2":           {"cmd/package"},
 	"github.com/google/go-containerregistry":  {"cmd/package"},

@@ -61,7 +61,8 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
 	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "`number` of clients at most")
-	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "`bytes` that this node may take, such as 2gb\n0: as much as there is. CONFIG SET changes it at all nodes")
+	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "`bytes` of data that this node may hold, such as 2gb\n0 is no limit. "+
+		"The default is at most 70 % of the container's memory limit, or 0 if there is none. CONFIG SET changes it on all nodes")
 	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "`which` keys go when there is no more room\nnoeviction: none, writes are refused; "+
 		"allkeys- or volatile- (those that expire) with lru, lfu or random; volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
@@ -108,6 +109,10 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
 		return err
+	}
+	var err error
+	if cfg.ContainerMemory, err = gateway.ContainerMemoryLimit(); err != nil {
+		cfg.Logger.Warn("the container's memory limit is unknown, so maxmemory has no default: set --maxmemory", "error", err)
 	}
 	// Event loops keep their processors while they wait, so the rest of the program, the
 	// collector too, has as many beside them as without.

@@ -30,6 +30,8 @@ type Env struct {
 	Tally *engine.Tally
 	// Memory keeps the node within its maxmemory.
 	Memory *shard.Memory
+	// KeyCounters keeps the counters of the shards that this node has closed.
+	KeyCounters engine.NodeCounters
 	sizing
 	// Config is the configuration of the shards.
 	Config atomic.Pointer[engine.Config]

@@ -24,7 +24,7 @@ const (
 	quietMost = 30 * time.Second
 	worthPart = 16
 	// quietAfterJump stands for quietFor once what lives has doubled, for the next afterJump collections: that may have been
-	// of one large command, and counts towards maxmemory only if they find it too.
+	// of one large command, whose memory should be returned soon.
 	quietAfterJump = time.Second
 	afterJump      = 2
 	// priceFactor: such a collection comes no sooner than this many times as long

@@ -112,5 +112,8 @@ func configResetstatHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 
 func resetHere(srv *session.Server) {
 	srv.ResetStats()
-	srv.EachShard(func(e *engine.Engine) { e.KS.ResetCounters() })
+	resets := srv.Env.KeyCounters.Reset()
+	srv.EachShard(func(e *engine.Engine) { e.ResetCounters(resets) })
+	srv.Memory.NodeHistory.Reset()
+	srv.Memory.ClusterHistory.Reset()
 }

@@ -85,14 +85,13 @@ func TestBuffersCountWhileTheyAreThere(t *testing.T) {
 		large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
 	}
 	large.expect("PING", "+QUEUED")
-	memory := g.Server.Env.Memory
-	if n := memory.AddBuffers(0); n < queued*9/10 {
+	if n := g.Server.Overhead().Clients; n < queued*9/10 {
 		t.Errorf("%d bytes count", n)
 	}
 	large.expect("QUIT", "+OK")
-	for deadline := time.Now().Add(time.Minute); memory.AddBuffers(0) != 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); g.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes still count", memory.AddBuffers(0))
+			t.Fatalf("%d bytes still count", g.Server.Overhead().Clients)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 var infoRow = command.Row{
@@ -72,6 +73,17 @@ type report struct {
 	lost    int            // shards that nobody could be asked about
 	totals  totals
 	out     []byte
+}
+
+// keyCounters returns the cumulative counters of the node or of the cluster, whichever the port is about.
+func (w *report) keyCounters() keyspace.Counters {
+	history := &w.srv.Memory.ClusterHistory
+	if w.port.Cluster {
+		history = &w.srv.Memory.NodeHistory
+	}
+	figures := w.figures.Clone()
+	figures.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
+	return history.Totals(&figures)
 }
 
 func (w *report) field(name string, value any) {

@@ -10,6 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
 	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // RedisVersion is that of the Redis that clients are to take the node for.
@@ -85,12 +87,15 @@ func memorySection(w *report) {
 		"number_of_libraries", len(scripts.Functions().Libraries),
 		"maxmemory", limit, "maxmemory_human", human(limit),
 		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
-		"mem_not_counted_for_evict", 0,
+		"mem_not_counted_for_evict", m.overhead.Total(), "mem_replication_backlog", m.overhead.Backlog,
+		"mem_total_replication_buffers", m.overhead.Backlog+m.overhead.Downstream,
+		"mem_clients_slaves", m.overhead.Downstream, "mem_clients_normal", m.overhead.Clients,
 		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
 		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.figures.Garbage,
-		"lazyfreed_objects", w.figures.Collected,
+		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
 		"troupe_arena_used", w.own.Used, "troupe_arena_resident", w.own.Resident, "troupe_go_heap", session.HeapBytes(),
-		"troupe_copies_used", w.srv.Env.Memory.Copies(),
+		"troupe_mapped", data.MappedBytes(), "troupe_copies_used", m.replicas, "troupe_transit_used", m.overhead.Transit,
+		"troupe_container_limit", w.srv.Memory.ContainerLimit,
 		"troupe_gc_pause_max_us", process.Look().pause.Microseconds(),
 	)
 }

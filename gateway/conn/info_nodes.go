@@ -27,7 +27,7 @@ func infoOfNodes(s *session.Session, r *session.LocalCall) {
 	}
 	r.AskNodes(s, others, [][]byte{[]byte(figuresWord)}, func(r *session.LocalCall, a session.Answers) {
 		own, epoch, ok := figuresHere(srv)
-		w := report{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, usualReport), all: own, own: own}
+		w := report{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, usualReport), all: own.Clone(), own: own}
 		for i := range a {
 			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
 		}
@@ -63,6 +63,7 @@ const shardTries = 16
 // one of them is busy, or the node may not serve.
 func figuresHere(srv *session.Server) (f admin.Figures, epoch uint64, ok bool) {
 	d := srv.Env.Where.Load()
+	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
 	for i, h := range srv.Env.Shards {
 		if !d.Mine(i) {
 			continue

@@ -30,7 +30,7 @@ func OwnInfo(srv *session.Server) map[string]string {
 	return fields
 }
 
-// shardWait is how long OwnInfo waits for a busy shard. Counters fall if one is left out, which Prometheus takes for a restart.
+// shardWait is how long OwnInfo waits for a busy shard.
 const shardWait = 500 * time.Millisecond
 
 // acquire takes the ownership of a shard, if that is possible within shardWait.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // noReplID is the replication id of a node that replicates nothing.
@@ -86,6 +87,7 @@ func statsSection(w *report) {
 		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
 	}
 	_, prefixes := w.srv.Copies.Counts()
+	keys := w.keyCounters()
 	w.fields(
 		"total_connections_received", st.Connections.Load(), "total_commands_processed", st.Commands.Load(),
 		"instantaneous_ops_per_sec", int64(rates.Commands),
@@ -93,8 +95,9 @@ func statsSection(w *report) {
 		"instantaneous_input_kbps", kilo(rates.In), "instantaneous_output_kbps", kilo(rates.Out),
 		"rejected_connections", st.Rejected.Load(), "sync_full", synced.Filled+servers.Full,
 		"sync_partial_ok", synced.Resumed+synced.Adopted+servers.Resumed, "sync_partial_err", synced.Lapsed+servers.Lapsed,
-		"expired_keys", w.figures.Expired, "evicted_keys", w.figures.Evicted, "evicted_clients", st.EvictedClients.Load(),
-		"keyspace_hits", w.figures.Hits, "keyspace_misses", w.figures.Misses,
+		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
+		"evicted_clients", st.EvictedClients.Load(),
+		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
 		"tracking_total_keys", w.figures.Tracked, "tracking_total_items", w.figures.Copies, "tracking_total_prefixes", prefixes,

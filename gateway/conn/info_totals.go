@@ -33,7 +33,7 @@ var totalFields = [...]struct {
 }{
 	{"connected_clients", func(srv *session.Server) int64 { return int64(srv.ClientCount()) }},
 	{"blocked_clients", func(srv *session.Server) int64 { return srv.Stats.Blocked.Load() }},
-	{"used_memory", func(srv *session.Server) int64 { return srv.Env.Memory.Used() }},
+	{"used_memory", (*session.Server).UsedMemory},
 	{"used_memory_rss", func(*session.Server) int64 { return process.Look().resident }},
 	{"total_connections_received", func(srv *session.Server) int64 { return int64(srv.Stats.Connections.Load()) }},
 	{"total_commands_processed", func(srv *session.Server) int64 { return int64(srv.Stats.Commands.Load()) }},

@@ -13,18 +13,21 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// memory is what a node has in use, in bytes: the records of its shards, as of now, and the rest.
-type memory struct{ rest, used, peak, resident int64 }
+// memory is what a node has in use, in bytes. used is the sum of its shards, its replicas and its overhead.
+type memory struct {
+	replicas, used, peak, resident int64
+	overhead                       session.Overhead
+}
 
 func (w *report) memory() memory {
-	m := memory{rest: w.srv.Env.Memory.Rest(), resident: process.Look().resident}
-	m.used = m.rest + w.own.Used
+	m := memory{replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.srv.Overhead(), resident: process.Look().resident}
+	m.used = w.own.Used + m.replicas + m.overhead.Total()
 	m.peak = w.srv.Samples.Peak(m.used)
 	return m
 }
 
 // active is the memory in use with what fragmentation takes.
-func (m *memory) active(w *report) int64 { return m.rest + w.own.Resident }
+func (m *memory) active(w *report) int64 { return m.used - w.own.Used + w.own.Resident }
 
 // statsWord in place of a key tells the programs of INFO that MEMORY STATS is wanted.
 const statsWord = "stats"
@@ -40,18 +43,14 @@ func memoryStats(s *session.Session, r *session.LocalCall) {
 
 // memoryStats has Redis's fields; what Troupe does not have takes nothing.
 func (w *report) memoryStats(out *reply.Writer) {
-	m, clients, keys := w.memory(), int64(0), int64(0)
-	for _, c := range w.srv.Clients() {
-		i := c.Info()
-		clients += int64(i.Unread + i.Unsent + i.QueuedBytes)
-	}
+	m, keys := w.memory(), int64(0)
 	for _, db := range w.own.DBs {
 		keys += db.Keys
 	}
 	part := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
 	fields := []any{
-		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog", int64(0),
-		"clients.slaves", int64(0), "clients.normal", clients, "cluster.links", int64(0), "aof.buffer", int64(0),
+		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog", m.overhead.Backlog,
+		"clients.slaves", m.overhead.Downstream, "clients.normal", m.overhead.Clients, "cluster.links", int64(0), "aof.buffer", int64(0),
 		"lua.caches", int64(0), "functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
 	}
 	for i, db := range w.own.DBs {
@@ -92,25 +91,28 @@ const (
 	littleMemory = 5 << 20 // in use: then nothing can be said
 	manyTimes    = 1.5     // the peak to what is in use, and what is resident to that
 	largeBuffer  = 1 << 20 // of one client
+	// programMemory is about what the program and Go's runtime keep resident. It is not part of used_memory.
+	programMemory = 64 << 20
 )
 
 func memoryDoctor(s *session.Session, r *session.LocalCall) {
 	samples := &s.Server.Samples
-	used, resident, limit := s.Server.Env.Memory.Used(), process.Look().resident, s.Server.Limits.Load().MaxMemory
+	used, resident, limit := s.Server.UsedMemory(), process.Look().resident, s.Server.Limits.Load().MaxMemory
 	peak := samples.Peak(used)
 	unread, unsent := samples.Buffers()
 	var found []string
 	if float64(peak) > manyTimes*float64(used) {
 		found = append(found, "Peak memory: "+human(peak)+" were in use once, "+human(used)+" are now. What is free is used again or given back by and by; MEMORY PURGE does it at once.")
 	}
-	if float64(resident) > manyTimes*float64(used) {
+	if float64(resident-programMemory) > manyTimes*float64(used) {
 		found = append(found, "Resident memory: the process has "+human(resident)+" from the system, and "+human(used)+" are in use. MEMORY PURGE gives back what is free.")
 	}
 	if max(unread, unsent) > largeBuffer {
 		found = append(found, "Client buffers: one client has "+human(max(unread, unsent))+" unread or unsent. CLIENT LIST shows which.")
 	}
-	if limit > 0 && used > limit/10*9 {
-		found = append(found, "Limit: "+human(used)+" of maxmemory "+human(limit)+" are in use; above it writes are refused.")
+	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {
+		found = append(found, "Limit: data takes "+human(counted)+" of maxmemory "+human(limit)+
+			". Above it, keys are evicted or writes are refused, depending on maxmemory-policy.")
 	}
 	text := "No problem was found with this node's memory.\n"
 	switch {

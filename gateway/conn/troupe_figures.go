@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
-	"os"
 	"runtime"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -151,6 +148,7 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
+		Memory:   memoryVitals(srv),
 		Unloaded: saves.Unloaded,
 		Ways:     figures.Ways{CertEnds: s.CertEnds.Load(), Unreached: unreached(srv)},
 	}
@@ -191,26 +189,29 @@ func commandFigures(srv *session.Server) (list []figures.Command) {
 	return list
 }
 
-// ownLimit returns how many bytes the node may use: by its setting, or else by its container; 0: all that there is.
-func ownLimit(srv *session.Server) int64 {
-	if limit := srv.Limits.Load().MaxMemory; limit > 0 {
-		return limit
+// memoryVitals returns what decides the node's fate when its memory runs out.
+func memoryVitals(srv *session.Server) figures.MemoryVitals {
+	v := figures.MemoryVitals{
+		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
+		Container: srv.Memory.ContainerLimit, Resident: process.Look().resident,
 	}
-	return containerBytes()
+	d := srv.Env.Where.Load()
+	for i, h := range srv.Env.Shards {
+		if u := float64(h.Engine.Utilization.Load()) / 1000; d.Mine(i) && u > v.ShardUtilization {
+			v.FullestShard, v.ShardUtilization = i, u
+		}
+	}
+	return v
+}
+
+// ownLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has neither.
+func ownLimit(srv *session.Server) int64 {
+	limit, container := srv.Limits.Load().MaxMemory, srv.Memory.ContainerLimit
+	if limit == 0 || container == 0 {
+		return max(limit, container)
+	}
+	return min(limit, container)
 }
 
 // MemoryLimit returns how many bytes the node may use in fact.
 func MemoryLimit(srv *session.Server) int64 { return cmp.Or(ownLimit(srv), process.SystemBytes()) }
-
-// containerBytes returns the limit of the node's control group, 0: it has none.
-var containerBytes = sync.OnceValue(func() int64 {
-	text, err := os.ReadFile("/sys/fs/cgroup/memory.max")
-	if err != nil {
-		return 0
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // "max": no limit
-	if err != nil {
-		return 0
-	}
-	return n
-})

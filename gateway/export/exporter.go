@@ -79,6 +79,19 @@ func (x *Exporter) Status() (all []session.ReplicaStatus, counts session.SyncCou
 	return all, x.counts
 }
 
+// BufferedBytes implements session.Replicas.
+func (x *Exporter) BufferedBytes() (n int64) {
+	x.mu.Lock()
+	streams := slices.Collect(maps.Values(x.streams))
+	x.mu.Unlock()
+	for _, s := range streams {
+		s.mu.Lock()
+		n += int64(cap(s.backlog))
+		s.mu.Unlock()
+	}
+	return n
+}
+
 // Acknowledged implements session.Replicas.
 func (x *Exporter) Acknowledged() (count func() int) {
 	var asked []func() bool

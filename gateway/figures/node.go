@@ -37,6 +37,8 @@ type Vitals struct {
 	Silence    string  `json:"silence"` // the setting alert-silence
 	Hot        float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
 
+	Memory MemoryVitals `json:"memory"`
+
 	// Unloaded is a snapshot file on the node with data that the cluster has not loaded, or nil.
 	Unloaded *SnapshotFile `json:"unloaded_snapshot,omitempty"`
 }
@@ -45,6 +47,17 @@ type Vitals struct {
 type SnapshotFile struct {
 	Path     string `json:"path"`
 	Modified int64  `json:"modified"` // Unix milliseconds
+}
+
+// MemoryVitals are the limits on a node's memory. Sizes are in bytes, and a limit of 0 means that there is none.
+type MemoryVitals struct {
+	MaxMemory int64  `json:"maxmemory"`
+	Policy    string `json:"policy"`    // maxmemory-policy
+	Container int64  `json:"container"` // the limit of its control group
+	Resident  int64  `json:"resident"`  // the physical memory of its process
+	// FullestShard is the shard that has used the largest fraction of data.Capacity, and ShardUtilization is that fraction.
+	FullestShard     int     `json:"fullest_shard"`
+	ShardUtilization float64 `json:"shard_utilization"`
 }
 
 // Ways are how a node gets to the others.

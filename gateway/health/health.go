@@ -121,7 +121,7 @@ func JoinCommand(st *session.ClusterStatus, options ...string) string {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, wayCut, ofNodes(diskFull), ofNodes(fewCopies), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, unserved, wayCut, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -50,19 +49,6 @@ func warning(name, say, why string) *Finding {
 func (f *Finding) cured(does, cure string) *Finding {
 	f.Does, f.Cure = does, cure
 	return f
-}
-
-func memory(p *patient) *Finding {
-	const why = "When it is full it evicts keys or refuses writes, as maxmemory-policy says. Another node takes a part of its keys: start one."
-	used, limit := float64(p.last[figures.Memory]), float64(cmp.Or(p.Limit, p.Machine))
-	switch {
-	case limit == 0 || p.Vitals.Evicts:
-	case used >= fullShare*limit:
-		return warning("memory", fmt.Sprintf("%s has used %.0f %% of its memory.", p.name, 100*used/limit), why)
-	case used+p.Vitals.Growth*fullSoon.Seconds() > limit:
-		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, Span(int64((limit-used)/p.Vitals.Growth))), why)
-	}
-	return nil
 }
 
 func slow(p *patient) *Finding {

@@ -40,6 +40,9 @@ var fields = []metric{
 	{"mem_fragmentation_ratio", "mem_fragmentation_ratio", gauge, "Physical memory by memory in use"},
 	{"mem_fragmentation_bytes", "mem_fragmentation_bytes", gauge, "Physical memory less memory in use"},
 	{"mem_not_counted_for_evict", "mem_not_counted_for_eviction_bytes", gauge, "Memory that maxmemory does not count"},
+	{"mem_clients_normal", "mem_clients_normal", gauge, "Memory of clients"},
+	{"mem_clients_slaves", "mem_clients_slaves", gauge, "Memory of changes that downstream Redis servers have not acknowledged"},
+	{"mem_total_replication_buffers", "mem_total_replication_buffers_bytes", gauge, "The same, plus the replication backlog"},
 	{"lazyfree_pending_objects", "lazyfree_pending_objects", gauge, "Deleted values whose memory is not free yet"},
 	{"lazyfreed_objects", "lazyfreed_objects", gauge, "Values that were freed in the background"},
 

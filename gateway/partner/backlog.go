@@ -90,6 +90,13 @@ func (b *backlog) drop() {
 	b.pieces = b.pieces[1:]
 }
 
+// size returns the bytes of the records that are kept.
+func (b *backlog) size() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(b.bytes)
+}
+
 // trim forgets what is before a position, but for the piece that this is in.
 func (b *backlog) trim(position uint64) {
 	b.mu.Lock()

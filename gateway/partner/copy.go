@@ -58,9 +58,10 @@ type holding struct {
 	tail    backlog
 }
 
-func (h *holding) keep(s *standby.Standby) {
-	h.standby = s
-	h.weighed.Store(s)
+func (c *copied) keep(s *standby.Standby) {
+	c.standby = s
+	c.weighed.Store(s)
+	s.ChargeTo(c.accounts())
 }
 
 // behind are frames that wait to be carried out.

@@ -75,6 +75,8 @@ type Partners struct {
 	theirs map[directory.Copy]*partner   // who get this node's log
 	ours   map[directory.Process]*copied // of others' logs
 	parted map[int]parted                // shards that this node has handed over
+	// partedBytes is what updateAccounts has charged for parted.
+	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
 	rested map[directory.Number]directory.Process
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
@@ -280,12 +282,13 @@ func (p *Partners) prune(d *directory.Directory) {
 	}
 }
 
-// Tick is called several times a second. It returns how many bytes the copies of others' shards take outside Go's heap.
-func (p *Partners) Tick() (used int64) {
+// Tick is called several times a second. It returns the size of all backlogs in bytes.
+func (p *Partners) Tick() (backlogBytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.updateAccounts()
 	for _, c := range p.ours {
-		used += c.weighed.Load().Used()
+		backlogBytes += c.tail.size()
 	}
 	needed := p.o.Log.Last()
 	for _, one := range p.theirs { // the order has no effect
@@ -299,7 +302,7 @@ func (p *Partners) Tick() (used int64) {
 	if len(p.rested) == 0 && len(lentBy(p.o.Where.Load(), 0)) == 0 {
 		p.backlog.trim(needed)
 	}
-	return used
+	return backlogBytes + p.backlog.size()
 }
 
 // Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.

@@ -3,11 +3,14 @@ package partner
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/replay"
 )
 
 // A partner cannot evict from a copy. So it gets one only where that fits into its maxmemory, and loses one that outgrows it. Else the death
@@ -24,6 +27,58 @@ type Memory struct {
 	Room func(directory.Number) bool
 	// Spare returns for how many more bytes this node has room.
 	Spare func() int64
+	// Node is charged with the memory of this node's replicas. It may be nil.
+	Node *engine.Memory
+}
+
+// accounts returns where the memory of a replica is charged. The replica is data if the topology wants it on this node.
+// Otherwise it is in transit: it is only kept until its successor is in sync or its shards have been promoted, and
+// evicting keys for it would be a permanent loss for a temporary need.
+func (c *copied) accounts() replay.Accounts {
+	node, d := c.p.o.Memory.Node, c.p.o.Where.Load()
+	if node == nil {
+		return replay.Accounts{}
+	}
+	m := d.Member(c.of.Member)
+	if m == nil || m.Process != c.of.Process || !mutual(d, m.Number) || c.end.Load() != nil && !whole(d, c) {
+		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
+	}
+	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
+}
+
+// updateAccounts applies changes of the topology to the accounts of the replicas, and charges the shards that this node has
+// handed over but still keeps. The caller holds p.mu.
+func (p *Partners) updateAccounts() {
+	for _, c := range p.ours {
+		c.weighed.Load().ChargeTo(c.accounts())
+	}
+	parted := int64(0)
+	for _, was := range p.parted {
+		parted += was.ks.Arena.Footprint()
+	}
+	if node := p.o.Memory.Node; node != nil {
+		node.Transit.Add(parted - p.partedBytes)
+	}
+	p.partedBytes = parted
+}
+
+// FreeDeleted frees a bounded part of the deleted values in this node's replicas, and reports whether calling it again
+// can free more. It does not block, so that an event loop can call it before it refuses a write or evicts a key.
+func (p *Partners) FreeDeleted() (more bool) {
+	if !p.mu.TryLock() {
+		return true
+	}
+	replicas := slices.Collect(maps.Values(p.ours))
+	p.mu.Unlock()
+	for _, c := range replicas {
+		if !c.mu.TryLock() {
+			more = true
+			continue
+		}
+		more = !c.busy && !c.over && c.standby.Collect() || more
+		c.mu.Unlock()
+	}
+	return more
 }
 
 // fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.

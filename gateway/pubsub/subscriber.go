@@ -34,6 +34,7 @@ func (sub *subscriber) add(k kind, name string) bool {
 		sub.topics[k] = map[string]uint64{}
 	}
 	sub.counter++
+	sub.s.SubBytes += len(name)
 	sub.topics[k][name] = sub.counter
 	sub.note(k)
 	return true
@@ -44,6 +45,7 @@ func (sub *subscriber) remove(k kind, name string) bool {
 		return false
 	}
 	delete(sub.topics[k], name)
+	sub.s.SubBytes -= len(name)
 	sub.note(k)
 	return true
 }

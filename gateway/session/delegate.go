@@ -16,7 +16,8 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	if call.Cmd.Flags&command.Internal != 0 || f.dir.Mixed { // a node of an older version may not know what a script calls
 		return false
 	}
-	if readOnly(f.s) || masterDown(f.s) { // the other node does not know what a script must not do
+	// The other node does not know what a script must not do.
+	if readOnly(f.s) || masterDown(f.s) || f.s.input.settings.FullShards != nil {
 		return false
 	}
 	w, conn := f.s.w, f.s.Conn

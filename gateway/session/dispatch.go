@@ -16,6 +16,7 @@ type router struct {
 	s       *Session
 	owned   *shard.Handle // the shard whose mailbox the session owns now, nil: none
 	full    bool          // the node had no room when the command began
+	oom     reply.Error   // why a script that began then must not add data, "" if it may
 	fetched bool          // other nodes were asked for the scripts that the command needs
 	timing  *timing       // of the command that the client waits for, nil: it is not timed
 	unseen  [][]byte      // what MONITOR will show once the client's EXEC has ended

@@ -4,48 +4,56 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-	"sync/atomic"
 )
 
 // clientMemory keeps what all clients of the node take within maxmemory-clients.
 type clientMemory struct {
 	mu sync.Mutex // held while all clients are weighed
-	// most is what they took then, and all that they have grown by since: they may have less.
-	most atomic.Int64
 }
 
-// entryBytes is about what a subscription, a watched key or a followed prefix takes, without a long name.
+// entryBytes is about what a subscription, a watched key or a followed prefix takes in addition to its name.
 const entryBytes = 96
-
-// buffered returns what the client's buffers take.
-func (i *ClientInfo) buffered() int64 { return int64(i.Unread + i.Unsent + i.QueuedBytes) }
 
 // Bytes returns about how much memory the node has in use for the client.
 func (i *ClientInfo) Bytes() int64 {
-	entries := i.Subs + i.Watches
+	entries, names := i.Subs+i.Watches, i.SubBytes+i.WatchBytes
 	if i.Tracking != nil {
 		entries += len(i.Tracking.Prefixes)
+		for _, prefix := range i.Tracking.Prefixes {
+			names += len(prefix)
+		}
 	}
-	return i.buffered() + int64(i.Words+i.Word+entries*entryBytes)
+	return int64(i.Unread + i.Unsent + i.QueuedBytes + i.Words + i.Word + entries*entryBytes + names)
 }
 
-// weigh notes by how much a session has grown, on its loop, and evicts clients if they may have too much then.
+// limitedBytes returns the bytes that count toward maxmemory-clients if the client has this much unsent output. Links to
+// Redis servers do not count, because they have limits of their own.
+func (i *ClientInfo) limitedBytes(unsent int) int64 {
+	if !i.Link.Is(RoleClient) {
+		return 0
+	}
+	return i.Bytes() + int64(unsent-i.Unsent)
+}
+
+// weigh counts the session's memory at the end of its turn, and evicts clients if together they use too much.
 func weigh(s *Session) {
-	i := s.Info()
-	i.Unsent = max(i.Unsent, len(s.Conn.W.Buf))
-	now := i.Bytes()
-	grown := now - s.public.weight.Swap(now)
-	if grown > 0 && s.Server.admission.memory.most.Add(grown) > s.Server.Env.Config.Load().MaxClients {
-		evictClients(s.Server, s)
+	i := &s.public.info // Only this goroutine changes it.
+	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.Word)
+	if !countClient(s, n-announced) && announced == 0 {
+		return
+	}
+	if limit := s.Server.Env.Config.Load().MaxClients; limit > 0 && s.Server.clientBytes()+announced > limit {
+		evictClients(s.Server, s, n)
 	}
 }
 
 // EvictClients closes the connections of those who take most, as long as all clients together have more than
 // maxmemory-clients, but none that have said CLIENT NO-EVICT ON. It may be called from any goroutine.
-func EvictClients(srv *Server) { evictClients(srv, nil) }
+func EvictClients(srv *Server) { evictClients(srv, nil, 0) }
 
-// evictClients is EvictClients where one session has just been weighed, with its output of this turn; nil: none has.
-func evictClients(srv *Server, weighed *Session) {
+// evictClients is EvictClients where one session has just been weighed. Its size is then weight, which includes the
+// output of its current turn. weighed may be nil.
+func evictClients(srv *Server, weighed *Session, weight int64) {
 	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.memory
 	if limit == 0 {
 		return
@@ -60,12 +68,10 @@ func evictClients(srv *Server, weighed *Session) {
 	all := int64(0)
 	for _, s := range srv.Clients() {
 		i := s.Info()
+		c := candidate{s, weight}
 		if s != weighed {
-			s.public.weight.Store(i.Bytes())
-		}
-		c := candidate{s, s.public.weight.Load()}
-		if !i.Link.Is(RoleClient) { // links to Redis servers have limits of their own
-			continue
+			c.bytes = i.limitedBytes(i.Unsent)
+			countClient(s, c.bytes-int64(i.Word))
 		}
 		if all += c.bytes; !i.NoEvict && c.bytes > 0 {
 			candidates = append(candidates, c)
@@ -80,5 +86,4 @@ func evictClients(srv *Server, weighed *Session) {
 		c.Kill()
 		srv.Stats.EvictedClients.Add(1)
 	}
-	m.most.Store(all)
 }

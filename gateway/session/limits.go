@@ -3,6 +3,7 @@ package session
 import (
 	"log/slog"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,8 +31,6 @@ func (s *Session) endTurn() {
 }
 
 func (s *Session) closeOverLimit() {
-	i := &s.public.info // only this goroutine changes it
-	countBuffers(s, int64(i.Unread+i.QueuedBytes)+int64(s.Conn.Unsent()))
 	if !s.Link.Is(RoleClient) {
 		return // what waits for a replica is in its stream
 	}
@@ -41,7 +40,7 @@ func (s *Session) closeOverLimit() {
 	}
 	if s.Replies.overLimit(class) {
 		s.Conn.Close()
-	} else if s.Server.Env.Config.Load().MaxClients > 0 {
+	} else {
 		weigh(s)
 	}
 }
@@ -57,7 +56,7 @@ const (
 
 // scarce tells whether there is a limit that commands must be checked against.
 func (l *Limits) scarce() bool {
-	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Master != nil
+	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Master != nil || l.FullShards != nil
 }
 
 // SetDiskFull tells whether the disk has no room for the node's log. Then writes are refused before they are executed.
@@ -113,9 +112,11 @@ func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
 		return why
 	}
 	l := s.input.settings
-	if s.router.full = false; l.MaxMemory > 0 {
+	if s.router.full, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
 		r := &s.router
-		r.full = full(s.Server, r.owned)
+		if r.full = full(s.Server, r.owned); r.full {
+			r.oom = errOOM
+		}
 		if s.posts.stale.some.Load() {
 			tellStale(s) // which keys were evicted, before the reply
 		}
@@ -123,34 +124,40 @@ func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
 		case r.full && s.tx.queue != nil && info.Flags&command.Immediate == 0: // the queue takes memory in any case
 			return errOOM
 		case info.Flags&command.DenyOOM != 0:
-			if lacksRoom(s, info, args) {
-				return errOOM
+			if why := lacksRoom(s, info, args); why != "" {
+				return why
 			}
 		case info.Flags&command.MayReplicate != 0: // a script, which may come to need memory
-			r.full = lacksRoom(s, info, args)
+			r.oom = lacksRoom(s, info, args)
 		}
 	}
 	return forbids(s.Server, l, info.Flags)
 }
 
-// lacksRoom tells whether a node has no room that has one of a command's keys, or this one if it has none. A command on
-// one key is sent to the node that has it in any case, which judges for itself, unless it is part of a transaction.
-func lacksRoom(s *Session, info *command.Info, args [][]byte) bool {
-	others := &s.Server.admission.full
+// lacksRoom returns an OOM error if one of a command's keys is on a node that has no room or in a shard that is full, or
+// if the command has no keys and this node has no room. A command on one key is sent to the node that has it in any case,
+// which judges for itself, unless it is part of a transaction.
+func lacksRoom(s *Session, info *command.Info, args [][]byte) reply.Error {
+	others, fullShards := &s.Server.admission.full, s.input.settings.FullShards
 	now := s.w.clock()
-	if !s.router.full && others.until.Load() < now {
-		return false
+	if !s.router.full && others.until.Load() < now && fullShards == nil {
+		return ""
 	}
 	env, keys := s.Server.Env, s.w.keysOf(info, args)
+	judgedByOwner := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
-		switch owner := env.Shards[env.Slots.Shard(slot.Of(args[k.Pos]))].Owner(); {
-		case owner == 0 && s.router.full:
-			return true
-		case owner != 0 && (info.Route != command.RouteSingle || s.tx.queue != nil) && others.nodes[owner].Load() >= now:
-			return true
+		index := env.Slots.Shard(slot.Of(args[k.Pos]))
+		switch owner := env.Shards[index].Owner(); {
+		case owner == 0 && s.router.full, owner != 0 && !judgedByOwner && others.nodes[owner].Load() >= now:
+			return errOOM
+		case !judgedByOwner && slices.Contains(fullShards, index):
+			return reply.ErrShardFull
 		}
 	}
-	return len(keys) == 0 && s.router.full
+	if len(keys) == 0 && s.router.full {
+		return errOOM
+	}
+	return ""
 }
 
 // fullNodes are the other nodes that have no room. Each counts until a time in Unix milliseconds, unless it says so again.
@@ -179,7 +186,7 @@ func HasRoom(srv *Server, node directory.Number) bool {
 
 // gate returns why a command with these flags must not run in the script that runs now.
 func gate(s *Session) func(command.Flag) reply.Error {
-	l, full, readOnly, stale := s.input.settings, s.router.full, readOnly(s), masterDown(s)
+	l, oom, readOnly, stale := s.input.settings, s.router.oom, readOnly(s), masterDown(s)
 	return func(flags command.Flag) reply.Error {
 		if stale && flags&command.Stale == 0 {
 			return errStaleScript
@@ -187,8 +194,8 @@ func gate(s *Session) func(command.Flag) reply.Error {
 		if readOnly && flags&command.Write != 0 {
 			return errReadOnly
 		}
-		if full && flags&command.DenyOOM != 0 {
-			return errOOM
+		if oom != "" && flags&command.DenyOOM != 0 {
+			return oom
 		}
 		return forbids(s.Server, l, flags)
 	}

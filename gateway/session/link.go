@@ -56,6 +56,8 @@ type Replicas interface {
 	Status() ([]ReplicaStatus, SyncCounts)
 	// Acknowledged asks them to acknowledge all writes so far. count returns how many have.
 	Acknowledged() (count func() int)
+	// BufferedBytes returns the size of the changes that are kept for them, including those that have disconnected.
+	BufferedBytes() int64
 }
 
 // ReplicaStatus is what INFO shows of a replica.

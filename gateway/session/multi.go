@@ -16,6 +16,7 @@ type transaction struct {
 	queue      *queue // nil: outside of MULTI
 	watches    []saga.Watch
 	watchError reply.Error     // of a WATCH that has failed since the last EXEC, DISCARD or UNWATCH
+	watchBytes int             // the total length of the keys in watches, unless that is empty
 	running    []*command.Info // the commands of the last EXEC
 	postponing bool            // some commands of the running transaction run after it, see splice.go
 	selected   func(db int)    // sets the database that a transaction has selected
@@ -182,8 +183,10 @@ func refusal(s *Session, q *queue) reply.Error {
 	for i := range q.commands {
 		c := &q.commands[i]
 		flags := s.Server.Env.FlagsOf(c.Cmd, c.Args)
-		if flags&command.DenyOOM != 0 && lacksRoom(s, c.Cmd, c.Args) {
-			return errOOM
+		if flags&command.DenyOOM != 0 {
+			if why := lacksRoom(s, c.Cmd, c.Args); why != "" {
+				return why
+			}
 		}
 		if why := cmp.Or(following(s, c.Cmd, c.Args), forbids(s.Server, l, flags)); why != "" {
 			return why
@@ -211,7 +214,7 @@ func watch(s *Session, r *LocalCall) {
 			if v.IsError() {
 				failure = reply.Error(v.Bulk)
 			} else {
-				s.tx.watches = append(s.tx.watches, saga.Watch{DB: db, Key: keys[i], Version: v.Int})
+				s.tx.addWatch(saga.Watch{DB: db, Key: keys[i], Version: v.Int})
 			}
 			i++
 		})
@@ -222,6 +225,14 @@ func watch(s *Session, r *LocalCall) {
 		s.tx.watchError = failure
 		s.Conn.W.Raw([]byte("-" + failure + "\r\n")) // The router has counted the error already.
 	})
+}
+
+func (t *transaction) addWatch(w saga.Watch) {
+	if len(t.watches) == 0 {
+		t.watchBytes = 0
+	}
+	t.watches = append(t.watches, w)
+	t.watchBytes += len(w.Key)
 }
 
 func unwatchAll(s *Session, r *LocalCall) {

@@ -12,14 +12,15 @@ import (
 
 // admission keeps clients, their commands, or the replies to them, back.
 type admission struct {
-	dismissed atomic.Bool // see Dismiss
-	unreaped  atomic.Bool // ReapIdle does nothing, for DEBUG PAUSE-CRON
-	pause     atomic.Pointer[pause]
-	mu        sync.Mutex   // while pause is made longer
-	spare     atomic.Int32 // see directory.Spare
-	full      fullNodes
-	handed    handovers
-	memory    clientMemory
+	dismissed  atomic.Bool // see Dismiss
+	unreaped   atomic.Bool // ReapIdle does nothing, for DEBUG PAUSE-CRON
+	pause      atomic.Pointer[pause]
+	mu         sync.Mutex   // while pause is made longer
+	spare      atomic.Int32 // see directory.Spare
+	full       fullNodes
+	fullShards fullShards
+	handed     handovers
+	memory     clientMemory
 }
 
 // pause is CLIENT PAUSE. Commands wait at the session that they have come to, unread.

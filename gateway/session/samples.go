@@ -15,9 +15,7 @@ const sampleCount = 16
 // Samples are what a node measures of itself a few times a second.
 type Samples struct {
 	peak           atomic.Int64
-	heap           heapSize
 	unread, unsent atomic.Int64 // see Buffers
-	mostBuffered   atomic.Int64 // the most that was in all clients' buffers since the last collection
 
 	mu   sync.Mutex
 	ring [sampleCount]sample
@@ -52,8 +50,7 @@ func Sample(srv *Server, now int64) {
 	if srv.Env.Memory.Limited() {
 		countAllBuffers(srv)
 	}
-	weighRest(srv, now)
-	srv.Samples.Peak(srv.Env.Memory.Used())
+	srv.Samples.Peak(srv.UsedMemory())
 	srv.Samples.add(sample{now, srv.Stats.Commands.Load(), srv.Stats.NetIn.Load(), srv.Stats.NetOut.Load()})
 	if now/1000 != srv.Samples.before.at/1000 {
 		remember(srv, now)

@@ -87,8 +87,9 @@ type Limits struct {
 	KeepAlive     int   // tcp-keepalive, seconds
 	BusyMillis    int64 // busy-reply-threshold
 	ProtectedMode bool
-	CannotSave    bool // the keys could not be saved, so they must not change: stop-writes-on-bgsave-error
-	DiskFull      bool // the disk has no room for the node's log
+	CannotSave    bool  // the keys could not be saved, so they must not change: stop-writes-on-bgsave-error
+	DiskFull      bool  // the disk has no room for the node's log
+	FullShards    []int // the shards of the cluster that have reached data.Capacity, see NoteFullShards
 	Debug         DebugAccess
 	Output        [3]OutputLimit // client-output-buffer-limit by class
 	Slow          SlowLimits
@@ -156,6 +157,7 @@ type Server struct {
 	Stats       Stats
 	Calls       Calls
 	Samples     Samples
+	Memory      MemoryStats
 	Started     time.Time
 	Ports       Ports
 	Services
@@ -286,7 +288,6 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	}
 	srv.Calls.prepare(env.Table)
 	srv.SetPorts(0, 0, false)
-	weighRest(srv, 0)
 	srv.lease.Store(math.MaxInt64)
 	env.Ran = func(calls []saga.ScriptCall) {
 		countCalls(srv, calls)
@@ -456,7 +457,7 @@ func (srv *Server) forget(s *Session) {
 	srv.mu.Lock()
 	delete(srv.clients, s.ID)
 	srv.mu.Unlock()
-	countBuffers(s, forgotten)
+	countClient(s, forgotten)
 }
 
 // Clients returns the open sessions in the order of their ids.

@@ -50,6 +50,7 @@ type ConnSettings struct {
 	// many of each.
 	Subs     int
 	SubKinds [3]int
+	SubBytes int              // the total length of their names
 	Monitors bool             // it sees the commands of all clients
 	Debugger Debugger         // nil: its scripts are not debugged
 	Link     *ReplicationLink // nil: it has nothing to do with replication. It is replaced, not changed.
@@ -58,8 +59,7 @@ type ConnSettings struct {
 // public is what other goroutines may read of a session.
 type public struct {
 	killed   atomic.Bool
-	weight   atomic.Int64 // ClientInfo.Bytes as far as clientMemory has it
-	buffered atomic.Int64 // what the node's memory counts for its buffers, see countBuffers
+	buffered atomic.Int64 // its part of the node's client memory, see countClient
 
 	mu      sync.Mutex
 	info    ClientInfo
@@ -80,7 +80,7 @@ type ClientInfo struct {
 	// Words is the bytes of the large words of an unfinished command that are whole. Word is those of the one that is being
 	// read, and Arrived how many of these have come.
 	Words, Word, Arrived int
-	Watches              int
+	Watches, WatchBytes  int   // the number of watched keys, and the total length of their names
 	Seen                 int64 // when its last input came, Unix milliseconds
 }
 
@@ -159,6 +159,9 @@ func (s *Session) Publish(input int) {
 	i.Blocked, i.Proto, i.Seen = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.seen
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
 	i.Words, i.Word, i.Watches = s.input.words, s.input.word.Size(), len(s.tx.watches)
+	if i.WatchBytes = 0; i.Watches > 0 {
+		i.WatchBytes = s.tx.watchBytes
+	}
 	p.blocked = s.blocked
 	p.mu.Unlock()
 }

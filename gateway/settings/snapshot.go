@@ -63,17 +63,24 @@ func (s *Store) replicas() int {
 	return int(s.number("min-replicas-to-write"))
 }
 
-// clientMemory returns how many bytes all clients' buffers may take, 0: any number.
+// minImpliedClientMemory is the least that clients may use together if maxmemory is set and maxmemory-clients is not.
+const minImpliedClientMemory = 64 << 20
+
+// clientMemory returns how many bytes all clients' buffers may take, 0: any number. Client memory does not count toward
+// maxmemory, so a node with maxmemory always has a limit for it.
 func (s *Store) clientMemory() int64 {
 	const least = 128 << 10 // with less nobody could speak to the node, as Redis has it
 	n := s.number("maxmemory-clients")
 	if n < 0 {
 		n = int64(float64(s.number("maxmemory")) * float64(-n) / 100)
 	}
-	if n == 0 {
-		return 0
+	switch maxMemory := s.number("maxmemory"); {
+	case n > 0:
+		return max(n, least)
+	case maxMemory > 0:
+		return max(maxMemory, minImpliedClientMemory)
 	}
-	return max(n, least)
+	return 0
 }
 
 func (s *Store) engine() *engine.Config {

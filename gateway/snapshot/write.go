@@ -77,7 +77,12 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 // eachShard calls f with the keys of each shard in turn, until f fails. The keys are valid during the call.
 func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
 	for i := 0; s.Keys != nil && i < len(s.x.srv.Env.Shards) && err == nil; i++ {
-		err = s.Keys.With(ctx, i, f)
+		err = s.Keys.With(ctx, i, func(ks *keyspace.Keyspace) error {
+			transit, size := &s.x.srv.Env.Memory.Transit, ks.Arena.Footprint()
+			transit.Add(size)
+			defer transit.Add(-size)
+			return f(ks)
+		})
 	}
 	for i := 0; i < len(s.sealed) && err == nil; i++ {
 		s.sealed[i].Call(func(e *engine.Engine) { err = f(e.KS) })

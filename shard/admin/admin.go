@@ -24,12 +24,13 @@ const (
 // Figures is what a shard knows of itself, in the order in which ~figures
 // replies with it.
 type Figures struct {
-	Changes, Expired, Hits, Misses uint64
-	Used, Resident                 int64 // see engine.Weights
-	Waiting, Watched, Garbage      int
-	DBs                            [keyspace.Databases]DB
-	Evicted, Collected             uint64
-	Tracked, Copies                uint64 // keys of which clients have copies, and how many these are
+	Changes                   uint64
+	Used, Resident            int64 // see engine.Weights
+	Waiting, Watched, Garbage int
+	DBs                       [keyspace.Databases]DB
+	Tracked, Copies           uint64 // keys of which clients have copies, and how many these are
+
+	reports []engine.CounterReport // one for each node; History turns them into totals
 }
 
 // DB is what a shard knows of its part of a database.
@@ -47,13 +48,14 @@ func figures(c *engine.Ctx) {
 	f.Write(c.Out)
 }
 
-// Write replies with the figures as Add reads them.
+// Write replies with the figures as Add reads them. They must be those of a single node, and include a report.
 func (f *Figures) Write(w *reply.Writer) {
-	w.Array(figuresBefore + 3*keyspace.Databases + 4)
-	for _, n := range [...]uint64{f.Changes, f.Expired, f.Hits, f.Misses} {
-		w.Int(int64(n))
-	}
-	for _, n := range [...]int64{f.Used, f.Resident, int64(f.Waiting), int64(f.Watched), int64(f.Garbage)} {
+	report := &f.reports[0]
+	w.Array(figuresBefore + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
+	for _, n := range [figuresBefore]int64{
+		int64(f.Changes), f.Used, f.Resident, int64(f.Waiting), int64(f.Watched), int64(f.Garbage),
+		int64(f.Tracked), int64(f.Copies), int64(report.Node), int64(report.Resets),
+	} {
 		w.Int(n)
 	}
 	for _, d := range f.DBs {
@@ -61,29 +63,24 @@ func (f *Figures) Write(w *reply.Writer) {
 		w.Int(d.Volatile)
 		w.Int(d.TTL)
 	}
-	w.Int(int64(f.Evicted))
-	w.Int(int64(f.Collected))
-	w.Int(int64(f.Tracked))
-	w.Int(int64(f.Copies))
+	for i := range report.Open {
+		w.Int(int64(report.Open[i]))
+		w.Int(int64(report.Closed[i]))
+	}
 }
 
 // figuresBefore is how many figures come before those of databases.
-const figuresBefore = 9
+const figuresBefore = 10
 
 // AddEngine adds the figures of a shard that the caller has to itself. Means are
 // weighed by the keys that they are of.
 func (f *Figures) AddEngine(e *engine.Engine) {
-	hits, misses := e.KS.Lookups()
 	watched, waiting := e.Crowd()
 	f.Changes += e.Changes
-	f.Expired += e.KS.ExpiredTotal()
-	f.Hits += hits
-	f.Misses += misses
+	f.AddReport(e.CounterReport())
 	used, held := engine.Weights(e)
 	f.Used += used
 	f.Resident += held
-	f.Evicted += e.KS.EvictedTotal()
-	f.Collected += e.KS.CollectedTotal()
 	f.Waiting += waiting
 	f.Watched += watched
 	f.Garbage += e.KS.GarbageLen()
@@ -100,23 +97,23 @@ func (f *Figures) AddEngine(e *engine.Engine) {
 func (f *Figures) Add(answer []byte) {
 	var n []int64
 	reply.Elements(answer, func(v reply.Value) { n = append(n, v.Int) })
-	for i, to := range []*uint64{&f.Changes, &f.Expired, &f.Hits, &f.Misses} {
-		*to += uint64(n[i])
-	}
-	f.Used += n[4]
-	f.Resident += n[5]
+	f.Changes += uint64(n[0])
+	f.Used += n[1]
+	f.Resident += n[2]
 	for i, to := range []*int{&f.Waiting, &f.Watched, &f.Garbage} {
-		*to += int(n[6+i])
+		*to += int(n[3+i])
 	}
+	f.Tracked += uint64(n[6])
+	f.Copies += uint64(n[7])
 	for i := range f.DBs {
 		d := n[figuresBefore+3*i:]
 		f.DBs[i].add(d[0], d[1], d[2])
 	}
-	for i, to := range []*uint64{&f.Evicted, &f.Collected, &f.Tracked, &f.Copies} {
-		if at := figuresBefore + 3*keyspace.Databases + i; len(n) > at { // a node of an older version does not tell
-			*to += uint64(n[at])
-		}
+	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[figuresBefore+3*len(f.DBs):]
+	for i := range report.Open {
+		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
 	}
+	f.AddReport(report)
 }
 
 func (d *DB) add(keys, volatile, ttl int64) {

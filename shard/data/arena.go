@@ -66,6 +66,8 @@ type Arena struct {
 
 	large     []largeRecord
 	largeFree []uint32
+	// largeIndexBytes is what the two slices above have been charged with.
+	largeIndexBytes int64
 }
 
 // sums are what an arena holds.
@@ -73,20 +75,20 @@ type sums struct {
 	used      int64 // bytes in live blocks, and in large records
 	resident  int64 // bytes in pages
 	largeUsed int64
-	next      Ref // the block behind the newest one, where the next may come: a hint for prefetching
-	// Records is how many records are live, and OnHeap how many bytes of Used are in Go's heap. Only the arena
-	// changes them.
-	Records, OnHeap int64
+	next      Ref   // the block behind the newest one, where the next may come: a hint for prefetching
+	heap      int64 // see AddHeapBytes
+	maxPages  int   // see SetMaxPages
 }
 
-// TableBytes is what a record takes in the table that finds it, about: a place of 5 bytes, at the usual two thirds of
-// use. Tables are in Go's heap.
+// TableBytes is the typical share of one record in its table: a place of 5 bytes, in a table that is two thirds full. It
+// is used for estimates such as MEMORY USAGE. The accounting for maxmemory counts the tables themselves.
 const TableBytes = 8
 
 // NewArena returns an empty arena. Its memory goes back to the pool at Close, or
 // when the arena is garbage.
 func NewArena() *Arena {
 	a := &Arena{large: make([]largeRecord, 1), held: &holding{}, empty: noPage}
+	a.maxPages = maxPages
 	for i := range a.partial {
 		a.partial[i] = noPage
 	}
@@ -214,7 +216,7 @@ func nextSize(class int8, has uint32) uint8 {
 // hold takes a page from the pool.
 func (a *Arena) hold(size uint8) int32 {
 	if len(a.spare) == 0 {
-		if len(a.pages) == maxPages {
+		if len(a.pages) >= a.maxPages {
 			panic("data: arena is full: a shard holds at most 16 GiB of records")
 		}
 		if len(a.pages) == 0 { // no page is number 0, so no record has Ref 0
@@ -246,9 +248,12 @@ func (a *Arena) retire(i int32) {
 	}
 }
 
-// Trim gives back the empty page that is kept, if there is one. It is to be called now
-// and then.
+// Trim frees what the arena only keeps for reuse: an empty page, and the slots for large records if it has no such
+// records. It is to be called now and then.
 func (a *Arena) Trim() {
+	if len(a.largeFree) > 0 && len(a.largeFree) == len(a.large)-1 {
+		a.releaseLargeIndex()
+	}
 	if a.empty != noPage {
 		a.giveBack(a.empty)
 		a.empty = noPage

@@ -108,6 +108,7 @@ type extentPool struct {
 	sizes  [64 * extentSteps]extentSize
 	fresh  []byte // mapped and never used
 	idle   int    // bytes in all warm lists
+	lent   int    // bytes in extents that are in use
 	offers map[*byte]*Extent
 }
 
@@ -130,6 +131,7 @@ func (p *extentPool) take(n int) []byte {
 	number, n := sizeOfExtent(n)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.lent += n
 	s := &p.sizes[number]
 	if k := len(s.warm) - 1; k >= 0 {
 		room := s.warm[k]
@@ -155,6 +157,7 @@ func (p *extentPool) take(n int) []byte {
 func (p *extentPool) give(room []byte) {
 	number, n := sizeOfExtent(len(room))
 	p.mu.Lock()
+	p.lent -= n
 	s := &p.sizes[number]
 	if p.idle+n <= maxIdleExtents {
 		s.warm = append(s.warm, room)

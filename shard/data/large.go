@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"slices"
 	"unsafe"
 )
 
@@ -15,12 +16,15 @@ type largeRecord struct {
 
 func (a *Arena) largeAt(r Ref) *largeRecord { return &a.large[r&^largeBit] }
 
+// extentOverhead is the heap memory that keeps track of one extent: the Extent and its entry in the arena's map.
+const extentOverhead = int64(unsafe.Sizeof(Extent{})) + 32
+
 // bytes returns how much memory the record takes: an extent has it for what was written.
 func (l *largeRecord) bytes() int64 {
 	if l.extent != nil {
-		return int64(len(l.key) + (len(l.val)+extentPage-1)&^(extentPage-1))
+		return int64(cap(l.key)+(len(l.val)+extentPage-1)&^(extentPage-1)) + extentOverhead
 	}
-	return int64(len(l.key) + cap(l.val))
+	return int64(cap(l.key) + cap(l.val))
 }
 
 // count adds a record's memory, or with sign -1 takes it away.
@@ -28,16 +32,19 @@ func (a *Arena) count(l *largeRecord, sign int64) {
 	n := sign * l.bytes()
 	a.used += n
 	a.largeUsed += n
-	if l.extent == nil {
-		a.OnHeap += n
-	}
+}
+
+// chargeLargeIndex brings the charge for the slices that hold the large records up to date.
+func (a *Arena) chargeLargeIndex() {
+	now := int64(cap(a.large)-1)*int64(unsafe.Sizeof(largeRecord{})) + int64(cap(a.largeFree))*4
+	a.heap += now - a.largeIndexBytes
+	a.largeIndexBytes = now
 }
 
 func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 	l := largeRecord{head: uint32(tag), expiry: expiry, key: bytes.Clone(key)}
 	a.makeRoom(&l, vlen, vlen)
 	a.count(&l, 1)
-	a.Records++
 	if k := len(a.largeFree); k > 0 {
 		i := a.largeFree[k-1]
 		a.largeFree = a.largeFree[:k-1]
@@ -45,13 +52,14 @@ func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 		return largeBit | Ref(i)
 	}
 	a.large = append(a.large, l)
+	a.chargeLargeIndex()
 	return largeBit | Ref(len(a.large)-1)
 }
 
 // makeRoom gives a record memory for a value of vlen bytes that may grow to room.
 func (a *Arena) makeRoom(l *largeRecord, vlen, room int) {
 	if l.extent = nil; room < LeastExtent {
-		l.val = make([]byte, vlen, room)
+		l.val = slices.Grow([]byte(nil), room)[:vlen] // Unlike make, Grow reveals the size of the allocated block.
 		return
 	}
 	l.extent = NewExtent(room)
@@ -67,6 +75,20 @@ func (a *Arena) freeLarge(r Ref) {
 	}
 	*l = largeRecord{}
 	a.largeFree = append(a.largeFree, uint32(r&^largeBit))
+	if len(a.largeFree) == len(a.large)-1 && len(a.largeFree) > maxIdleLargeSlots {
+		a.releaseLargeIndex()
+	}
+	a.chargeLargeIndex()
+}
+
+// maxIdleLargeSlots is how many slots for large records an arena without such records keeps until the next Trim, so
+// that setting and deleting one value in turn does not allocate them each time.
+const maxIdleLargeSlots = 16
+
+// releaseLargeIndex frees the slots for large records. None of them may be in use.
+func (a *Arena) releaseLargeIndex() {
+	a.large, a.largeFree = make([]largeRecord, 1), nil
+	a.chargeLargeIndex()
 }
 
 // resizeLarge grows with a quarter of spare room, so that a value that grows by appends is

@@ -137,6 +137,19 @@ func Tidy() {
 	extents.tidy()
 }
 
+// MappedBytes returns how much memory outside Go's heap the whole process is using for pages and extents.
+func MappedBytes() int64 {
+	pages := 0
+	pool.mu.Lock()
+	for lent := 1; lent <= blockPages; lent++ {
+		pages += lent * len(pool.byRank[lent+1])
+	}
+	pool.mu.Unlock()
+	extents.mu.Lock()
+	defer extents.mu.Unlock()
+	return int64(pages)*pageBytes + int64(extents.lent)
+}
+
 func (p *pagePool) tidy() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

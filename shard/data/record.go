@@ -34,7 +34,6 @@ func (a *Arena) Alloc(tag byte, key []byte, vlen int, expiry int64) Ref {
 	if smallHeader+n > maxBlock {
 		return a.allocLarge(tag&^expiryFlag, key, vlen, expiry)
 	}
-	a.Records++
 	r := a.alloc(smallHeader + n)
 	b := unsafe.Slice((*byte)(a.ptr(r)), smallHeader+n)
 	binary.LittleEndian.PutUint64(b, uint64(tag)|uint64(len(key))<<32|uint64(vlen)<<48)
@@ -49,7 +48,6 @@ func (a *Arena) Alloc(tag byte, key []byte, vlen int, expiry int64) Ref {
 
 // Free gives the record's memory back; r is invalid afterwards.
 func (a *Arena) Free(r Ref) {
-	a.Records--
 	if r&largeBit == 0 {
 		a.release(r)
 	} else {

@@ -156,11 +156,13 @@ func (s *segment) remove(h uint64, p place) {
 // resize moves the records into 1<<log2 groups.
 func (s *segment) resize(a *Arena, hash Hasher, log2 uint8) {
 	old := *s
-	s.allocate(log2)
+	s.allocate(a, log2)
 	old.rehash(a, hash, s.put)
 }
 
-func (s *segment) allocate(log2 uint8) {
+// allocate replaces the segment's groups by 1<<log2 empty ones, and charges the difference to the arena.
+func (s *segment) allocate(a *Arena, log2 uint8) {
+	a.heap += lineBytes<<log2 - s.bytes()
 	// Go aligns blocks of these sizes to their lines.
 	block := make([]uint64, lineBytes/8<<log2)
 	*s = segment{mem: unsafe.Pointer(unsafe.SliceData(block)), log2: log2, depth: s.depth}

@@ -11,6 +11,9 @@ type Hasher func(key []byte) uint64
 // at most 768 places. A full segment splits in two by one more high bit of the
 // hash, so the work of an insert is bounded however large the table is. Its zero
 // value is an empty table. It owns refs, not records: freeing those is the caller's.
+//
+// A table charges its memory to the arena that its methods are given. A table that is not empty must therefore be
+// discarded with Clear.
 type Table struct {
 	seg   segment    // the only one, while dir is nil
 	dir   *directory // else one segment for each prefix of the hash
@@ -20,6 +23,19 @@ type Table struct {
 type directory struct {
 	depth uint8 // len(segs) == 1<<depth
 	segs  []*segment
+}
+
+// Sizes on Go's heap, in bytes.
+const (
+	directoryBytes      = int64(unsafe.Sizeof(directory{}))
+	directoryEntryBytes = int64(unsafe.Sizeof(&segment{}))
+	segmentHeaderBytes  = int64(unsafe.Sizeof(segment{}))
+)
+
+// Clear empties the table without freeing its records.
+func (t *Table) Clear(a *Arena) {
+	a.heap -= t.heapBytes()
+	*t = Table{}
 }
 
 // Len returns the number of records.
@@ -55,7 +71,7 @@ func (t *Table) Insert(a *Arena, hash Hasher, h uint64, r Ref) {
 func (t *Table) makeRoom(a *Arena, hash Hasher, h uint64, s *segment) {
 	switch {
 	case s.mem == nil:
-		s.allocate(0)
+		s.allocate(a, 0)
 	case s.log2 < maxLog2:
 		s.resize(a, hash, s.log2+1)
 	default:
@@ -70,13 +86,16 @@ func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 		t.seg = segment{}
 		s = &only
 		t.dir = &directory{segs: []*segment{s}}
+		a.heap += directoryBytes + directoryEntryBytes + segmentHeaderBytes
 	}
 	if s.depth == t.dir.depth {
+		a.heap += int64(len(t.dir.segs)) * directoryEntryBytes
 		t.dir.double()
 	}
+	a.heap += segmentHeaderBytes - s.bytes() // Two segments replace s.
 	low, high := &segment{depth: s.depth + 1}, &segment{depth: s.depth + 1}
-	low.allocate(maxLog2)
-	high.allocate(maxLog2)
+	low.allocate(a, maxLog2)
+	high.allocate(a, maxLog2)
 	s.rehash(a, hash, func(h uint64, r Ref) {
 		if h>>(63-s.depth)&1 == 0 {
 			low.put(h, r)
@@ -131,7 +150,7 @@ func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 	s.remove(h, s.findRef(h, r))
 	t.count--
 	if t.count == 0 {
-		*t = Table{}
+		t.Clear(a)
 		return
 	}
 	if s.log2 > 0 && int(s.used) < limit(s.log2)/7 {
@@ -157,7 +176,8 @@ func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 	for int(s.used)+int(buddy.used) >= limit(joined.log2) {
 		joined.log2++
 	}
-	joined.allocate(joined.log2)
+	joined.allocate(a, joined.log2)
+	a.heap -= segmentHeaderBytes + s.bytes() + buddy.bytes() // One segment replaces two.
 	for _, from := range []*segment{s, buddy} {
 		from.rehash(a, hash, joined.put)
 	}
@@ -166,6 +186,7 @@ func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 		t.dir.segs[first+i] = joined
 	}
 	if joined.depth == 0 {
+		a.heap -= directoryBytes + int64(len(t.dir.segs))*directoryEntryBytes + segmentHeaderBytes
 		t.seg, t.dir = *joined, nil
 	}
 }
@@ -225,14 +246,16 @@ func (t *Table) Some(list []Ref, n int, next func() uint64) []Ref {
 }
 
 // MemBytes returns the memory of the table itself, records not counted.
-func (t *Table) MemBytes() int64 {
-	n := int64(unsafe.Sizeof(*t))
+func (t *Table) MemBytes() int64 { return int64(unsafe.Sizeof(*t)) + t.heapBytes() }
+
+// heapBytes returns the memory that the table has charged to its arena.
+func (t *Table) heapBytes() int64 {
 	if t.dir == nil {
-		return n + t.seg.bytes()
+		return t.seg.bytes()
 	}
-	n += int64(len(t.dir.segs)) * int64(unsafe.Sizeof(uintptr(0)))
+	n := directoryBytes + int64(len(t.dir.segs))*directoryEntryBytes
 	t.eachSegment(func(s *segment) bool {
-		n += int64(unsafe.Sizeof(*s)) + s.bytes()
+		n += segmentHeaderBytes + s.bytes()
 		return true
 	})
 	return n

@@ -90,6 +90,7 @@ func (e *Engine) Close() {
 		e.changes.Close()
 	}
 	e.closed = true
+	e.retireCounters()
 	breakFeed(e)
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}

@@ -53,6 +53,7 @@ type copies struct {
 	node    *Tracking           // nil: there are none
 	readers map[string][]uint64 // by key
 	total   int                 // clients in readers
+	names   int                 // bytes of the keys of readers
 	order   []string            // the keys of readers in the order in which they came, and some that have gone
 	changes []Change            // that nobody was told of yet
 	by      uint64              // see Change.By
@@ -82,6 +83,7 @@ func (c *copies) add(key string, client uint64) {
 			c.readers = map[string][]uint64{}
 		}
 		c.order = append(c.order, key)
+		c.names += len(key)
 		c.node.Keys.Add(1)
 	}
 	c.readers[key] = append(had, client)
@@ -106,6 +108,7 @@ func (c *copies) remove(key string) []uint64 {
 	readers := c.readers[key]
 	if readers != nil {
 		delete(c.readers, key)
+		c.names -= len(key)
 		c.node.Keys.Add(-1)
 		c.node.Readers.Add(-int64(len(readers)))
 		c.total -= len(readers)
@@ -113,13 +116,17 @@ func (c *copies) remove(key string) []uint64 {
 	return readers
 }
 
+// maxTrackedNameBytes limits the total length of the tracked keys of one shard. tracking-table-max-keys only limits
+// their number, and a client may read missing keys with names of any length.
+const maxTrackedNameBytes = 16 << 20
+
 // trim forgets the readers of keys, those that were read first, until the node remembers those of most keys; 0: it may
 // remember all. They have to forget their copies.
 func (c *copies) trim(most int64) {
 	if c.node == nil {
 		return
 	}
-	for most > 0 && len(c.readers) > 0 && c.node.Keys.Load() > most {
+	for most > 0 && len(c.readers) > 0 && (c.node.Keys.Load() > most || c.names > maxTrackedNameBytes) {
 		c.forgetFirst()
 	}
 	const spare = 64

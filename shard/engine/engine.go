@@ -36,6 +36,7 @@ type Engine struct {
 	waits
 	assignment
 	transfers
+	counting
 	tallied tallied
 }
 
@@ -76,6 +77,8 @@ type Options struct {
 	// Closed makes a shard that is not on this node until Open.
 	Closed bool
 	Memory *Memory // the node's, nil: nobody wants to know what the shard takes
+	// Counters takes over the shard's counters when it is closed. It may be nil.
+	Counters *NodeCounters
 }
 
 // New returns an empty shard.
@@ -93,11 +96,15 @@ func New(o Options) *Engine {
 		assignment: assignment{epoch: 1, closed: o.Closed},
 	}
 	e.memory = o.Memory
+	e.counting = counting{nodeCounters: o.Counters, resets: o.Counters.Report().Resets}
 	e.KS.Events = e
 	e.attach(e.KS)
 	e.ctx = Ctx{KS: e.KS, Rand: e.rand, engine: e}
 	if o.Config != nil {
 		e.SetConfig(o.Config)
+	}
+	if e.memory != nil {
+		weigh(e, 1)
 	}
 	return e
 }
@@ -149,6 +156,10 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		if waits = e.mustWait(r); waits || r.Refused {
 			return waits
 		}
+	}
+	if r.Cmd.Flags&command.DenyOOM != 0 && e.KS.Arena.Full() {
+		r.Out.Error(reply.ErrShardFull)
+		return false
 	}
 	if e.run(r); e.ctx.left {
 		return true
@@ -332,7 +343,7 @@ func (e *Engine) Tick(now int64) (more bool) {
 	more = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
 	e.record()
 	e.KS.Collect(collectPerTick)
-	e.KS.Arena.Trim()
+	e.KS.Trim()
 	if len(e.ready) > 0 {
 		e.ServeReady()
 	}

@@ -8,18 +8,27 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Memory is what a node has in use. Its shards tell what they take while there is a limit; else, and what else there
-// is, is as of the last tick.
+// Memory counts the bytes of data on a node, which is what maxmemory limits. It is safe for concurrent use. The section
+// "Memory accounting" of ARCHITECTURE.md describes the model.
+//
+// While there is a limit, a shard reports its size at the end of every command. Without one it reports on every tick.
 type Memory struct {
 	limit atomic.Int64 // maxmemory, 0: none
 	grain atomic.Int64 // smaller changes of a shard are not told
 	// barren tells that no key can be evicted. A shard that has one again takes it back.
-	barren  atomic.Bool
-	rest    atomic.Int64 // what the shards do not take, without copies and buffers
-	copies  atomic.Int64 // of other nodes' shards
-	buffers atomic.Int64 // of clients
-	_       [64]byte
-	shards  atomic.Int64
+	barren atomic.Bool
+	_      [64]byte
+
+	shards atomic.Int64 // bytes of the shards that this node serves
+	// Replicas is the bytes of this node's replicas of other nodes' shards.
+	Replicas atomic.Int64
+	_        [64]byte
+
+	// Transit is the bytes of shards and replicas that are arriving, or are no longer needed. They do not count toward
+	// maxmemory, because the same keys are counted somewhere else.
+	Transit atomic.Int64
+	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
+	FreeingShards, FreeingReplicas atomic.Int64
 }
 
 // A shard's share in the node's memory may be off by 1/grainPart of the limit, or by leastGrain bytes.
@@ -35,29 +44,17 @@ func (m *Memory) SetLimit(limit int64) {
 	m.barren.Store(false)
 }
 
-// SetRest sets what the node has in use beside the records of its shards, in bytes.
-func (m *Memory) SetRest(n int64) { m.rest.Store(n) }
-
-// SetCopies sets how many bytes copies of other nodes' shards take, which is not in SetRest.
-func (m *Memory) SetCopies(n int64) { m.copies.Store(n) }
-
-// Copies returns what SetCopies has set.
-func (m *Memory) Copies() int64 { return m.copies.Load() }
-
-// AddBuffers adds to the bytes in clients' buffers, which are not in SetRest, and returns how many there are now.
-func (m *Memory) AddBuffers(n int64) int64 { return m.buffers.Add(n) }
-
 // Limit returns what SetLimit has set.
 func (m *Memory) Limit() int64 { return m.limit.Load() }
 
 // Limited tells whether there is a limit.
 func (m *Memory) Limited() bool { return m.limit.Load() > 0 }
 
-// Rest returns what the node has in use beside the records of its shards.
-func (m *Memory) Rest() int64 { return m.rest.Load() + m.copies.Load() + m.buffers.Load() }
+// Used returns the bytes that count toward maxmemory.
+func (m *Memory) Used() int64 { return m.shards.Load() + m.Replicas.Load() }
 
-// Used returns what the node has in use, in bytes.
-func (m *Memory) Used() int64 { return m.shards.Load() + m.Rest() }
+// Freeing reports whether Used includes deleted values whose memory has not been freed yet.
+func (m *Memory) Freeing() bool { return m.FreeingShards.Load() > 0 || m.FreeingReplicas.Load() > 0 }
 
 // Over tells whether the node has more in use than it may.
 func (m *Memory) Over() bool {
@@ -78,34 +75,35 @@ func (m *Memory) Found() { m.barren.Store(false) }
 type weighed struct {
 	memory  *Memory // nil: nobody wants to know
 	limited bool    // there is a limit
-	told    int64
-	apart   int64 // of data that arrives or is being freed, as of the last Tick
-	// Evictable is how many keys may be evicted, and OnHeap how many bytes of what the shard takes are in Go's heap,
-	// as of the last Tick.
-	Evictable, OnHeap atomic.Int64
+	told    int64   // its part of Memory.shards
+	transit int64   // its part of Memory.Transit
+	// Freeing reports whether the shard is counted in Memory.FreeingShards.
+	Freeing atomic.Bool
+	// Evictable is how many keys may be evicted, as of the last Tick.
+	Evictable atomic.Int64
+	// Utilization is data.Arena.Utilization in thousandths, as of the last Tick.
+	Utilization atomic.Int64
 }
 
-// weight returns what the records in ks take, with their places in tables.
-func weight(ks *keyspace.Keyspace) int64 { return ks.Arena.Used() + data.TableBytes*ks.Arena.Records }
-
-func onHeap(ks *keyspace.Keyspace) int64 { return ks.Arena.OnHeap + data.TableBytes*ks.Arena.Records }
-
-func resident(ks *keyspace.Keyspace) int64 { return ks.Arena.Resident() }
-
-// apart adds up what is measured of data that arrives, or has moved away and is being freed.
-func apart(e *Engine, measure func(*keyspace.Keyspace) int64) (n int64) {
+// transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data that
+// is being freed after a move, and whatever a closed shard has.
+func transitBytes(e *Engine) (n int64) {
+	if e.closed {
+		n += e.KS.Arena.Footprint()
+	}
 	if m := e.imports; m != nil && m.ks != nil {
-		n += measure(m.ks)
+		n += m.ks.Arena.Footprint()
 	}
 	for _, ks := range e.retired {
-		n += measure(ks)
+		n += ks.Arena.Footprint()
 	}
 	return n
 }
 
 // publish updates what others may read of the shard.
 func publish(e *Engine) {
-	e.Resident.Store(resident(e.KS) + apart(e, resident))
+	e.Resident.Store(e.KS.Arena.ResidentFootprint())
+	e.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
 	keys := 0
 	for db := range keyspace.Databases {
 		keys += e.KS.Len(db)
@@ -113,28 +111,38 @@ func publish(e *Engine) {
 	e.Keys.Store(int64(keys))
 	e.Changed.Store(e.Changes)
 	e.Ran.Store(e.Commands)
-	e.OnHeap.Store(onHeap(e.KS) + apart(e, onHeap))
 	if e.cfg != nil {
 		e.Evictable.Store(int64(keyspace.Evictable(e.KS, e.cfg.Policy)))
 	}
-	if e.apart = apart(e, weight); e.memory != nil {
+	if e.memory != nil {
 		weigh(e, 1)
+		transit := transitBytes(e)
+		e.memory.Transit.Add(transit - e.transit)
+		e.transit = transit
 	}
 }
 
-// Weights returns what the records of the shard take, with their places in tables and without garbage of Go's heap, and
-// what is held for them, with fragmentation.
+// Weights returns the bytes of the shard that count toward maxmemory, and the same with fragmentation.
 func Weights(e *Engine) (used, held int64) {
-	tables := func(ks *keyspace.Keyspace) int64 { return data.TableBytes * ks.Arena.Records }
-	return weight(e.KS) + apart(e, weight), resident(e.KS) + apart(e, resident) + tables(e.KS) + apart(e, tables)
+	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
 // weigh tells the node's Memory what the shard takes, if that has changed by least bytes.
 func weigh(e *Engine, least int64) {
-	now := weight(e.KS) + e.apart
-	if change := now - e.told; change >= least || change <= -least {
+	now, freeing := e.KS.Arena.Footprint(), e.KS.Garbage()
+	if e.closed {
+		now, freeing = 0, false
+	}
+	if change := now - e.told; change >= least || change <= -least || e.told == 0 && now != 0 {
 		e.told = now
 		e.memory.shards.Add(change)
+	}
+	if freeing != e.Freeing.Load() {
+		if e.Freeing.Store(freeing); freeing {
+			e.memory.FreeingShards.Add(1)
+		} else {
+			e.memory.FreeingShards.Add(-1)
+		}
 	}
 	if e.limited && e.memory.Barren() && keyspace.Evictable(e.KS, e.cfg.Policy) > 0 {
 		e.memory.Found()
@@ -175,11 +183,9 @@ func Evict(e *Engine, c *evict.Candidate) bool {
 
 // Free frees some of what was deleted before, and tells whether there was any.
 func Free(e *Engine) bool {
-	if !e.KS.Garbage() && len(e.retired) == 0 {
+	if !e.KS.Garbage() {
 		return false
 	}
 	e.KS.Collect(collectPerTick)
-	e.collectRetired()
-	e.apart = apart(e, weight)
 	return true
 }

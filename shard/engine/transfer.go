@@ -86,6 +86,7 @@ func replaceData(e *Engine, fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
 	e.copies.dismiss()
 	e.copies.follow(fresh)
 	old = e.KS
+	fresh.InheritCounters(old)
 	e.KS, e.ctx.KS = fresh, fresh
 	fresh.Events = e
 	e.attach(fresh)

@@ -17,7 +17,11 @@ type Dict struct {
 var _ Tabled = (*Dict)(nil)
 
 // NewDict returns an empty hash or set whose memory is in ks.
-func NewDict(ks *Keyspace, kind Kind) *Dict { return &Dict{ks: ks, kind: kind} }
+func NewDict(ks *Keyspace, kind Kind) *Dict {
+	d := &Dict{ks: ks, kind: kind}
+	ks.SetHeapBytes(&d.Link, data.HeapSize(unsafe.Sizeof(*d)))
+	return d
+}
 
 // Kind implements Object.
 func (d *Dict) Kind() Kind { return d.kind }

@@ -118,6 +118,7 @@ const wholeSegments = 512
 // Release frees the records and objects of the tables, segment by segment. Scan needs the keys of a
 // segment's records, so they are freed after it.
 func (d *deadDB) Release(n int) bool {
+	d.db.volatile.Clear(d.ks.Arena)
 	for n = max(n, wholeSegments); n > 0 && d.slot < len(d.db.tables); {
 		t := &d.db.tables[d.slot]
 		d.refs = d.refs[:0]
@@ -130,7 +131,7 @@ func (d *deadDB) Release(n int) bool {
 		}
 		d.pos = next
 		if done {
-			*t = data.Table{}
+			t.Clear(d.ks.Arena)
 			d.slot++
 			d.pos = 0
 		}

@@ -36,8 +36,6 @@ const (
 	// maxText bounds strings that come in parts, and with them offsets: more than Redis
 	// allows.
 	maxText = 1 << 30
-	// maxUsed bounds an arena in bytes: below what it could name.
-	maxUsed = 15 << 30
 	// importCollect is how much garbage is freed with each call.
 	importCollect = 2000
 )
@@ -64,7 +62,7 @@ func (m *Import) Apply(ops []byte) error {
 			}
 			return fmt.Errorf("%w: operation %d", errMalformed, op)
 		}
-		if m.ks.Arena.Used() > maxUsed {
+		if m.ks.Arena.Exhausted() {
 			return errTooMuch
 		}
 	}

@@ -55,7 +55,10 @@ type Object interface {
 }
 
 // Link has the key's record of a large value.
-type Link struct{ at data.Ref }
+type Link struct {
+	at        data.Ref // 0 while no key has the value
+	heapBytes int64    // see SetHeapBytes
+}
 
 func (l *Link) link() *Link { return l }
 
@@ -106,8 +109,10 @@ type Keyspace struct {
 	dbs        [Databases]db // PrefetchFields fetches all before, and the first
 	objects    []Object
 	objectFree []uint32
-	due        []data.Ref // scratch of ExpireSome
-	spare      []byte     // scratch of Spacious
+	// objectIndexBytes is what objects and objectFree have been charged with.
+	objectIndexBytes int64
+	due              []data.Ref // scratch of ExpireSome
+	spare            []byte     // scratch of Spacious
 }
 
 type db struct {
@@ -300,7 +305,9 @@ func (ks *Keyspace) moved(k *Key, r, to data.Ref, wasVolatile bool) {
 
 // addObject adds a large value, whose key has record r, and returns its number.
 func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
-	o.link().at = r
+	l := o.link()
+	l.at = r
+	ks.Arena.AddHeapBytes(l.heapBytes)
 	if n := len(ks.objectFree); n > 0 {
 		i := ks.objectFree[n-1]
 		ks.objectFree = ks.objectFree[:n-1]
@@ -308,6 +315,7 @@ func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 		return i
 	}
 	ks.objects = append(ks.objects, o)
+	ks.chargeObjectIndex()
 	return uint32(len(ks.objects) - 1)
 }
 
@@ -315,9 +323,15 @@ func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 func (ks *Keyspace) takeObject(r data.Ref) Object {
 	i := binary.LittleEndian.Uint32(ks.Arena.Val(r))
 	o := ks.objects[i]
-	o.link().at, ks.toldOf = 0, nil
+	l := o.link()
+	l.at, ks.toldOf = 0, nil
+	ks.Arena.AddHeapBytes(-l.heapBytes)
 	ks.objects[i] = nil
 	ks.objectFree = append(ks.objectFree, i)
+	if len(ks.objectFree) > maxIdleObjectSlots {
+		ks.releaseIdleObjectIndex()
+	}
+	ks.chargeObjectIndex()
 	return o
 }
 

@@ -76,11 +76,11 @@ type Maker struct {
 // Makers has the Maker of each Kind but String.
 type Makers [Stream + 1]Maker
 
-// Successor returns an empty keyspace with the slots, settings and counters of ks, which it is to
+// Successor returns an empty keyspace with the slots and settings of ks, which it is to
 // replace. Its time has not begun.
 func (ks *Keyspace) Successor(seed uint64) *Keyspace {
 	s := New(ks.first, ks.count, seed)
-	s.ActiveExpiryOff, s.aging, s.uses, s.counters = ks.ActiveExpiryOff, ks.aging, ks.uses, ks.counters
+	s.ActiveExpiryOff, s.aging, s.uses = ks.ActiveExpiryOff, ks.aging, ks.uses
 	s.Paused = ks.Paused
 	return s
 }

@@ -86,6 +86,7 @@ func (l *List) enlarge(cfg *engine.Config) {
 		}
 		long.items.PushBack(v.Str)
 	}
+	long.charge(l.ks)
 	if l.ref != 0 {
 		l.ks.EditPacked(l.key, l.ref) // so that it can be undone
 		l.ref = l.ks.Enlarge(l.key, l.ref, long)

@@ -33,6 +33,9 @@ func (l *Long) MemBytes() int64 {
 	return int64(unsafe.Sizeof(*l)-unsafe.Sizeof(l.items)) + int64(l.items.MemBytes())
 }
 
+// charge reports the size of the list to its keyspace. Every method that changes the list ends with it.
+func (l *Long) charge(ks *keyspace.Keyspace) { ks.SetHeapBytes(&l.Link, l.MemBytes()) }
+
 // Release implements keyspace.Object. Nothing of a long list is in the arena: it goes
 // with the last pointer to it.
 func (*Long) Release(int) bool { return true }
@@ -48,6 +51,7 @@ func (l *Long) Push(ks *keyspace.Keyspace, at end, vals ...[]byte) {
 			l.items.PushBack(v)
 		}
 	}
+	l.charge(ks)
 }
 
 // Drop takes n elements, at most Len, off an end.
@@ -65,6 +69,7 @@ func (l *Long) Drop(ks *keyspace.Keyspace, at end, n int) {
 	default:
 		l.items.RemoveRange(first, n)
 	}
+	l.charge(ks)
 }
 
 // Set replaces element i, from the end if negative, and tells whether it exists.
@@ -78,6 +83,7 @@ func (l *Long) Set(ks *keyspace.Keyspace, i int, val []byte) bool {
 	}
 	ks.WillReplace(l, i, val)
 	l.items.Replace(c, val)
+	l.charge(ks)
 	return true
 }
 
@@ -101,6 +107,7 @@ func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, behind bool) boo
 	} else {
 		l.items.InsertBefore(c, val)
 	}
+	l.charge(ks)
 	return true
 }
 
@@ -126,6 +133,7 @@ func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) 
 			i++
 		}
 	}
+	l.charge(ks)
 	return removed
 }
 

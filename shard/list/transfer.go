@@ -40,21 +40,24 @@ func (l *Long) InsertAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillInsert(l, i, val)
 	if i == l.Len() {
 		l.items.PushBack(val)
-		return
+	} else {
+		l.items.InsertBefore(l.items.Index(i), val)
 	}
-	l.items.InsertBefore(l.items.Index(i), val)
+	l.charge(ks)
 }
 
 // RemoveAt implements keyspace.Sequenced.
 func (l *Long) RemoveAt(ks *keyspace.Keyspace, i, n int) {
 	ks.WillRemove(l, i, n)
 	l.items.RemoveRange(i, n)
+	l.charge(ks)
 }
 
 // ReplaceAt implements keyspace.Sequenced.
 func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillReplace(l, i, val)
 	l.items.Replace(l.items.Index(i), val)
+	l.charge(ks)
 }
 
 // Nodes returns how many nodes the list has.

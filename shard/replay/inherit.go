@@ -38,6 +38,7 @@ func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position 
 func Handed(r *Replay, n int) {
 	if s := r.shards[n]; s != nil && s.data != nil {
 		r.drop(n, &s.parted)
+		r.setInTransit(n, s.data, true)
 		s.parted, s.data, s.missing = s.data, nil, true
 	}
 }

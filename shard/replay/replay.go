@@ -99,9 +99,6 @@ func (r *Replay) Arriving() (all []int) {
 	return all
 }
 
-// Used returns how many bytes the shards take outside Go's heap. Any goroutine may ask.
-func (r *Replay) Used() int64 { return r.workers.used.Load() }
-
 // Data returns the copy of a shard, nil: it is not there under this epoch. Only functions that Do runs may use its keyspace.
 func (r *Replay) Data(n int, epoch uint64) *Data {
 	if s := r.shards[n]; s != nil && s.epoch == epoch {
@@ -125,7 +122,7 @@ func (r *Replay) Take(n int) (Shard, error) {
 	}
 	return Shard{Epoch: s.epoch, KS: data.KS}, Wait(r, n, func() {
 		data.Finish()
-		data.forget(&r.workers.used)
+		data.credit(&r.workers.ledger)
 	})
 }
 
@@ -150,6 +147,7 @@ func (r *Replay) Close() {
 		return
 	}
 	r.closed = true
+	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	for _, s := range r.shards { // the order has no effect
 		for _, d := range []*Data{s.data, s.parted, s.arriving} {
@@ -162,6 +160,7 @@ func (r *Replay) Close() {
 
 // End waits until everything is carried out, and returns what has come of it. The Replay must not be used any more.
 func (r *Replay) End() (*State, error) {
+	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	if err := cmp.Or(r.workers.err(), lacking(r)); err != nil {
 		r.workers.list = nil
@@ -237,8 +236,8 @@ func Collect(r *Replay) (more bool) {
 	for _, s := range r.shards { // the order has no effect
 		if d := s.data; d != nil {
 			d.KS.Collect(collectAtOnce)
-			d.KS.Arena.Trim()
-			d.weigh(&r.workers.used) // also data that came by Former, and has not changed since
+			d.KS.Trim()
+			d.charge(&r.workers.ledger, 1) // also data that came by Former, and has not changed since
 			more = more || d.KS.Garbage()
 		}
 	}
@@ -272,6 +271,7 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	case changelog.Closed:
 		if (r.partial || r.Parted) && s.data != nil {
 			r.drop(p.Shard, &s.parted)
+			r.setInTransit(p.Shard, s.data, true)
 			s.parted, s.data = s.data, nil
 		}
 		r.drop(p.Shard, &s.data)
@@ -283,6 +283,7 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 		}
 		r.drop(p.Shard, &s.arriving)
 		s.arriving, s.arrived = NewData(r.makers, o.First, o.Slots, o.Seed), 0
+		s.arriving.inTransit = true
 	case changelog.Incoming:
 		if s.arriving != nil { // else the move has begun before the first record
 			return r.apply(s.arriving, p)
@@ -321,7 +322,7 @@ func (r *Replay) drop(n int, d **Data) {
 	if *d != nil {
 		gone := *d
 		r.workers.send(n, change{do: func() {
-			gone.forget(&r.workers.used)
+			gone.credit(&r.workers.ledger)
 			gone.KS.Close()
 		}})
 		*d = nil
@@ -353,6 +354,7 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	case s.arrived == 0:
 		s.lacks = true
 	default: // by a move, or kept after a move by whose end the process has died
+		r.setInTransit(p.Shard, s.arriving, false)
 		s.data, s.arriving, s.arrived = s.arriving, nil, 0
 	}
 	r.drop(p.Shard, &s.arriving)

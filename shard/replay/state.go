@@ -1,8 +1,6 @@
 package replay
 
 import (
-	"sync/atomic"
-
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -61,7 +59,9 @@ type Data struct {
 	// Unsaved tells that the data has not come whole by the frames that a disk has, see standby.Standby.Save.
 	Unsaved bool
 	in      *keyspace.Import
-	told    int64 // of what it takes, see weigh
+	// inTransit and charged belong to the worker that applies the shard's operations. See charge.
+	inTransit bool
+	charged   usage
 }
 
 // NewData returns an empty keyspace, as of keyspace.New.
@@ -82,17 +82,3 @@ func (d *Data) Apply(ops []byte) error {
 
 // Finish ends the last operation, so that the keyspace can be used.
 func (d *Data) Finish() { d.in.Finish() }
-
-// weigh updates a sum of what data takes outside Go's heap.
-func (d *Data) weigh(sum *atomic.Int64) {
-	if now := d.KS.Arena.Used() - d.KS.Arena.OnHeap; now != d.told {
-		sum.Add(now - d.told)
-		d.told = now
-	}
-}
-
-// forget takes data out of the sum, which is not to change any more.
-func (d *Data) forget(sum *atomic.Int64) {
-	sum.Add(-d.told)
-	d.told = 0
-}

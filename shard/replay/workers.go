@@ -16,14 +16,14 @@ type workers struct {
 	list []*worker
 	done sync.WaitGroup
 	// now makes the caller's goroutine carry out operations, as no worker has any: some at a time.
-	now  bool
-	some []change
-	used atomic.Int64 // see Replay.Used
+	now    bool
+	some   []change
+	ledger ledger
 }
 
 // worker carries out operations on some shards, in their order.
 type worker struct {
-	used    *atomic.Int64
+	ledger  *ledger
 	work    chan []change
 	next    []change // to be sent
 	size    int
@@ -49,7 +49,7 @@ const (
 
 func (l *workers) start() {
 	for range runtime.GOMAXPROCS(0) {
-		w := &worker{used: &l.used, work: make(chan []change, workQueue)}
+		w := &worker{ledger: &l.ledger, work: make(chan []change, workQueue)}
 		l.list = append(l.list, w)
 		l.done.Go(w.run)
 	}
@@ -102,7 +102,7 @@ func (w *worker) do(c *change) {
 		if err := c.to.Apply(c.ops); err != nil {
 			w.err.Store(new(err))
 		}
-		c.to.weigh(w.used)
+		c.to.charge(w.ledger, chargeGranularity)
 	}
 }
 

@@ -114,3 +114,7 @@ func echo(word []byte) string {
 func oneLine(word []byte) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(word))
 }
+
+// ErrShardFull refuses a command that may add data to a shard which has reached data.Capacity.
+const ErrShardFull Error = "OOM command not allowed when the shard of the key is full. Delete keys, or move the data to a " +
+	"cluster with a higher --shards."

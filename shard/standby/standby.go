@@ -200,8 +200,11 @@ func (s *Standby) Part(now func(n int) (epoch uint64)) {
 // Collect is replay.Collect.
 func (s *Standby) Collect() (more bool) { return s.err == nil && replay.Collect(s.log) }
 
-// Used returns how many bytes the copy takes outside Go's heap. Any goroutine may ask.
+// Used returns how many bytes the copy takes. Any goroutine may ask.
 func (s *Standby) Used() int64 { return s.log.Used() }
+
+// ChargeTo is replay.Replay.ChargeTo. It may be called from any goroutine.
+func (s *Standby) ChargeTo(accounts replay.Accounts) { s.log.ChargeTo(accounts) }
 
 // Arriving returns the shards that moves are bringing, and of whose data all was here so far.
 func (s *Standby) Arriving() []int { return s.log.Arriving() }

@@ -3,6 +3,9 @@ package stream
 import (
 	"cmp"
 	"slices"
+	"unsafe"
+
+	"github.com/troupedb/troupe/shard/data"
 )
 
 // group is a consumer group.
@@ -14,6 +17,21 @@ type group struct {
 	pending   index[delivery]
 	consumers []*consumer // by name
 	numbers   []*consumer // by number; nil: it is free
+	// consumerBytes is the sum of heapBytes over the consumers.
+	consumerBytes int64
+}
+
+const pointerBytes = int64(unsafe.Sizeof(&group{}))
+
+// heapBytes returns the memory of the group, with its consumers and pending entries.
+func (g *group) heapBytes() int64 {
+	return data.HeapSize(unsafe.Sizeof(*g)) + data.HeapSize(uintptr(len(g.name))) + g.pending.heapBytes() +
+		int64(cap(g.consumers)+cap(g.numbers))*pointerBytes + g.consumerBytes
+}
+
+// heapBytes returns the memory of the consumer, with its index of pending entries.
+func (c *consumer) heapBytes() int64 {
+	return data.HeapSize(unsafe.Sizeof(*c)) + data.HeapSize(uintptr(len(c.name))) + c.pending.heapBytes()
 }
 
 // unknown is how many entries a group has read if that is not known.
@@ -71,6 +89,7 @@ func (g *group) addConsumer(name []byte) *consumer {
 		g.numbers = append(g.numbers, nil)
 	}
 	g.numbers[c.number] = c
+	g.consumerBytes += c.heapBytes()
 	g.consumers = slices.Insert(g.consumers, i, c)
 	return c
 }
@@ -82,20 +101,31 @@ func (g *group) dropConsumer(c *consumer) {
 	i, _ := g.consumerAt([]byte(c.name))
 	g.consumers = slices.Delete(g.consumers, i, i+1)
 	g.numbers[c.number] = nil
+	g.consumerBytes -= c.heapBytes()
 }
 
 // deliver sets how a pending entry was delivered.
 func (g *group) deliver(id ID, d delivery) {
 	if was := g.pending.get(id); was != nil && was.to != d.to {
-		g.numbers[was.to].pending.drop(id)
+		g.unassign(id, g.numbers[was.to])
 	}
-	g.numbers[d.to].pending.put(id, struct{}{})
+	pending := &g.numbers[d.to].pending
+	g.consumerBytes -= pending.heapBytes()
+	pending.put(id, struct{}{})
+	g.consumerBytes += pending.heapBytes()
 	g.pending.put(id, d)
 }
 
 func (g *group) drop(id ID) {
 	if was := g.pending.get(id); was != nil {
-		g.numbers[was.to].pending.drop(id)
+		g.unassign(id, g.numbers[was.to])
 		g.pending.drop(id)
 	}
+}
+
+// unassign removes an entry from those that are pending for a consumer.
+func (g *group) unassign(id ID, c *consumer) {
+	g.consumerBytes -= c.pending.heapBytes()
+	c.pending.drop(id)
+	g.consumerBytes += c.pending.heapBytes()
 }

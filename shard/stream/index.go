@@ -1,12 +1,36 @@
 package stream
 
-import "slices"
+import (
+	"slices"
+	"unsafe"
+)
 
 // index is a map from IDs to T, in the order of the IDs. It keeps them in blocks, so that a change moves
 // few of them. T has no pointers, so the collector does not look into blocks.
 type index[T any] struct {
 	blocks [][]item[T]
 	n      int
+	slots  int // the sum of the capacities of the blocks
+}
+
+// heapBytes returns the memory that the index has allocated.
+func (x *index[T]) heapBytes() int64 {
+	return int64(x.slots)*int64(unsafe.Sizeof(item[T]{})) + int64(cap(x.blocks))*int64(unsafe.Sizeof([]item[T]{}))
+}
+
+// setBlock replaces block i.
+func (x *index[T]) setBlock(i int, b []item[T]) {
+	x.slots += cap(b) - cap(x.blocks[i])
+	x.blocks[i] = b
+}
+
+// deleteBlock removes block i. The list of blocks shrinks when most of it is unused, unless it is small.
+func (x *index[T]) deleteBlock(i int) {
+	const keptBlocks = 4
+	x.setBlock(i, nil)
+	if x.blocks = slices.Delete(x.blocks, i, i+1); cap(x.blocks) > max(4*len(x.blocks), keptBlocks) {
+		x.blocks = append([][]item[T](nil), x.blocks...)
+	}
 }
 
 type item[T any] struct {
@@ -77,13 +101,14 @@ func (x *index[T]) put(id ID, val T) {
 	}
 	if b := x.blocks[p.block]; len(b) == maxBlock {
 		const half = maxBlock / 2
-		x.blocks = slices.Insert(x.blocks, p.block+1, slices.Clone(b[half:]))
+		x.blocks = slices.Insert(x.blocks, p.block+1, nil)
+		x.setBlock(p.block+1, slices.Clone(b[half:]))
 		x.blocks[p.block] = b[:half]
 		if p.at > half {
 			p = place{p.block + 1, p.at - half}
 		}
 	}
-	x.blocks[p.block] = slices.Insert(x.blocks[p.block], p.at, item[T]{id, val})
+	x.setBlock(p.block, slices.Insert(x.blocks[p.block], p.at, item[T]{id, val}))
 }
 
 // drop removes an ID, if it is there.
@@ -97,10 +122,10 @@ func (x *index[T]) drop(id ID) {
 	x.blocks[p.block] = b
 	switch next := p.block + 1; {
 	case len(b) == 0:
-		x.blocks = slices.Delete(x.blocks, p.block, next)
+		x.deleteBlock(p.block)
 	case next < len(x.blocks) && len(b)+len(x.blocks[next]) <= maxBlock/2:
-		x.blocks[p.block] = append(b, x.blocks[next]...)
-		x.blocks = slices.Delete(x.blocks, next, next+1)
+		x.setBlock(p.block, append(b, x.blocks[next]...))
+		x.deleteBlock(next)
 	}
 }
 

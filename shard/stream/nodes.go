@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"unsafe"
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -36,6 +37,32 @@ type nodes struct {
 	all   []node
 	n     int   // entries
 	bytes int64 // in the arena
+	// slots is the length of the array behind all. It exceeds cap(all) after nodes were removed from the front.
+	slots int
+}
+
+// heapBytes returns the memory of the list of nodes.
+func (s *nodes) heapBytes() int64 { return int64(s.slots) * int64(unsafe.Sizeof(node{})) }
+
+// insert adds a node at position i.
+func (s *nodes) insert(i int, n node) {
+	grows := len(s.all) == cap(s.all)
+	if s.all = slices.Insert(s.all, i, n); grows {
+		s.slots = cap(s.all)
+	}
+}
+
+// delete removes the node at position i, and shrinks the list when most of it is unused.
+func (s *nodes) delete(i int) {
+	if i == 0 {
+		s.all = s.all[1:]
+	} else {
+		s.all = slices.Delete(s.all, i, i+1)
+	}
+	if 4*len(s.all) < s.slots {
+		s.all = append([]node(nil), s.all...)
+		s.slots = cap(s.all)
+	}
 }
 
 // Entry is an entry, valid until the stream changes.
@@ -257,7 +284,7 @@ func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 			return
 		}
 	}
-	s.all = append(s.all, s.make(id, id, pairs))
+	s.insert(len(s.all), s.make(id, id, pairs))
 }
 
 // make makes a node of one entry.
@@ -294,7 +321,7 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	}
 	// What is behind it in its node goes to a node of its own, and the entry ends the first part.
 	if rest := s.split(at, id); rest.count > 0 {
-		s.all = slices.Insert(s.all, at+1, rest)
+		s.insert(at+1, rest)
 	}
 	n := &s.all[at]
 	b := s.ks.Arena.Val(n.ref)
@@ -308,7 +335,7 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 		s.store(n, grown)
 		return
 	}
-	s.all = slices.Insert(s.all, at+1, s.make(id, id, pairs))
+	s.insert(at+1, s.make(id, id, pairs))
 }
 
 // putFirst adds an entry before all others.
@@ -316,7 +343,7 @@ func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bo
 	n, first := s.make(id, id, pairs), &s.all[0]
 	b := slices.Clone(s.ks.Arena.Val(n.ref))
 	if room := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count), first.packed()+int(n.pack)) || room > maxNode {
-		s.all = slices.Insert(s.all, 0, n)
+		s.insert(0, n)
 		return
 	}
 	head, _ := cutText(b)
@@ -398,14 +425,7 @@ func (s *nodes) cut(at, end, size int, count uint32) {
 	s.n -= int(count)
 	if n.count == count {
 		s.free(n)
-		switch {
-		case len(s.all) == 1:
-			s.all = nil
-		case at == 0:
-			s.all = s.all[1:]
-		default:
-			s.all = slices.Delete(s.all, at, at+1)
-		}
+		s.delete(at)
 		return
 	}
 	n.count -= count

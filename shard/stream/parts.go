@@ -131,10 +131,17 @@ func (s *partText) stateValue(of *state) []byte {
 	return s.val
 }
 
+// maxKeptValue is the largest buffer that a partText keeps, in bytes. Every stream has one, so it must not retain a
+// second copy of a large entry.
+const maxKeptValue = 1 << 10
+
 func (s *partText) entryValue(e *Entry) []byte {
-	s.val = s.val[:0]
-	e.Each(func(name, val []byte) { s.val = appendText(appendText(s.val, name), val) })
-	return s.val
+	b := s.val[:0]
+	e.Each(func(name, val []byte) { b = appendText(appendText(b, name), val) })
+	if cap(b) <= maxKeptValue {
+		s.val = b
+	}
+	return b
 }
 
 func (s *partText) groupValue(g *group) []byte {
@@ -296,6 +303,7 @@ func putEntry(s *Stream, id ID, v *values) bool {
 	}
 	keyspace.WillPart(s.ks, s, s.scratch.entryName(id))
 	s.entries.put(id, pairs, standard.full)
+	s.charge()
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -14,10 +15,10 @@ type Stream struct {
 	ks      *keyspace.Keyspace
 	entries nodes
 	state
-	groups  groups
-	parts   int   // of groups: they themselves, consumers, pending entries
-	texts   int64 // bytes of names
-	scratch partText
+	groups     groups
+	parts      int   // of groups: they themselves, consumers, pending entries
+	groupBytes int64 // the sum of heapBytes over the groups
+	scratch    partText
 }
 
 // state is what a stream knows of the entries that it had.
@@ -29,7 +30,11 @@ type state struct {
 
 var _ keyspace.Parted = (*Stream)(nil)
 
-func newStream(ks *keyspace.Keyspace) *Stream { return &Stream{ks: ks, entries: nodes{ks: ks}} }
+func newStream(ks *keyspace.Keyspace) *Stream {
+	s := &Stream{ks: ks, entries: nodes{ks: ks}}
+	s.charge()
+	return s
+}
 
 // Kind implements keyspace.Object.
 func (*Stream) Kind() keyspace.Kind { return keyspace.Stream }
@@ -40,19 +45,22 @@ func (*Stream) Encoding() string { return "stream" }
 // Len implements keyspace.Object: the number of parts.
 func (s *Stream) Len() int { return 1 + s.entries.n + s.parts }
 
-// groupBytes is about what a group or a consumer takes, pendingBytes a pending entry.
-const (
-	groupBytes   = int64(unsafe.Sizeof(group{}))
-	pendingBytes = int64(unsafe.Sizeof(item[delivery]{}) + unsafe.Sizeof(item[struct{}]{}))
-)
-
 // MemBytes implements keyspace.Object.
-func (s *Stream) MemBytes() int64 {
-	n := int64(unsafe.Sizeof(*s)) + s.entries.bytes + int64(cap(s.entries.all))*int64(unsafe.Sizeof(node{})) + s.texts
-	for _, g := range s.groups {
-		n += groupBytes*int64(1+len(g.consumers)) + pendingBytes*int64(g.pending.n)
-	}
-	return n
+func (s *Stream) MemBytes() int64 { return s.heapBytes() + s.entries.bytes }
+
+// heapBytes returns the memory of everything but the entries, which are in the arena.
+func (s *Stream) heapBytes() int64 {
+	return data.HeapSize(unsafe.Sizeof(*s)) + s.entries.heapBytes() + int64(cap(s.groups))*pointerBytes + s.groupBytes +
+		int64(cap(s.scratch.name)+cap(s.scratch.val))
+}
+
+// charge reports the size of the stream to its keyspace. Every method that changes the stream ends with it.
+func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
+
+// chargeGroup is charge after a change of a group whose heapBytes were before.
+func (s *Stream) chargeGroup(g *group, before int64) {
+	s.groupBytes += g.heapBytes() - before
+	s.charge()
 }
 
 // Release implements keyspace.Object.
@@ -87,12 +95,14 @@ func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
 	to := s.state
 	to.last, to.added = id, to.added+1
 	s.setState(to)
+	s.charge()
 }
 
 // remove removes an entry that is there.
 func (s *Stream) remove(id ID) {
 	keyspace.WillPart(s.ks, s, s.scratch.entryName(id))
 	s.entries.remove(id)
+	s.charge()
 }
 
 // removeFirst removes the first entries of the first node, which has them.
@@ -107,6 +117,7 @@ func (s *Stream) removeFirst(count int) {
 		}
 	}
 	s.entries.cut(0, len(s.ks.Arena.Val(n.ref))-len(r.rest), size-len(r.rest), uint32(count))
+	s.charge()
 }
 
 // setGroup makes or changes a group.
@@ -122,7 +133,7 @@ func makeGroup(s *Stream, name []byte) *group {
 	if !found {
 		s.groups = slices.Insert(s.groups, i, &group{name: string(name), read: unknown})
 		s.parts++
-		s.texts += int64(len(name))
+		s.chargeGroup(s.groups[i], 0)
 	}
 	return s.groups[i]
 }
@@ -136,7 +147,8 @@ func (s *Stream) destroy(g *group) {
 	i, _ := s.groups.at([]byte(g.name))
 	s.groups = slices.Delete(s.groups, i, i+1)
 	s.parts--
-	s.texts -= int64(len(g.name))
+	s.groupBytes -= g.heapBytes()
+	s.charge()
 }
 
 // see makes a consumer, or changes when it was seen.
@@ -148,11 +160,11 @@ func (s *Stream) see(g *group, name []byte, now int64) *consumer {
 }
 
 func makeConsumer(s *Stream, g *group, name []byte) *consumer {
-	had := len(g.consumers)
+	had, before := len(g.consumers), g.heapBytes()
 	c := g.addConsumer(name)
 	if len(g.consumers) > had {
 		s.parts++
-		s.texts += int64(len(name))
+		s.chargeGroup(g, before)
 	}
 	return c
 }
@@ -162,22 +174,26 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 		s.acknowledge(g, c.pending.last())
 	}
 	keyspace.WillPart(s.ks, s, s.scratch.consumerName(g, []byte(c.name)))
+	before := g.heapBytes()
 	g.dropConsumer(c)
 	s.parts--
-	s.texts -= int64(len(c.name))
+	s.chargeGroup(g, before)
 }
 
 // deliver makes an entry pending, or changes how it was delivered.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
 	keyspace.WillPart(s.ks, s, s.scratch.pendingName(g, id))
-	had := g.pending.n
+	had, before := g.pending.n, g.heapBytes()
 	g.deliver(id, d)
 	s.parts += g.pending.n - had
+	s.chargeGroup(g, before)
 }
 
 // acknowledge removes a pending entry that is there.
 func (s *Stream) acknowledge(g *group, id ID) {
 	keyspace.WillPart(s.ks, s, s.scratch.pendingName(g, id))
+	before := g.heapBytes()
 	g.drop(id)
 	s.parts--
+	s.chargeGroup(g, before)
 }

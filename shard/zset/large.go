@@ -29,7 +29,14 @@ type large struct {
 func newLarge(ks *keyspace.Keyspace) *large {
 	l := &large{ks: ks, arena: ks.Arena, hash: ks.Hasher()}
 	l.ranks = ranktree.New(l)
+	l.charge()
 	return l
+}
+
+// charge reports the size of the set's header and rank tree to its keyspace. Every method that changes the tree ends
+// with it.
+func (l *large) charge() {
+	l.ks.SetHeapBytes(&l.Link, data.HeapSize(unsafe.Sizeof(*l))+int64(l.ranks.MemBytes()))
 }
 
 // Kind implements keyspace.Object.
@@ -68,17 +75,20 @@ func (l *large) insert(h uint64, member []byte, score float64) {
 	l.members.Insert(l.arena, l.hash, h, r)
 	l.ranks.Insert(score, uint32(r))
 	l.bytes += l.arena.Bytes(r)
+	l.charge()
 }
 
 func (l *large) rescore(r data.Ref, score float64) {
 	l.ranks.Update(l.score(r), l.arena.Key(r), score)
 	l.setScore(r, score)
+	l.charge()
 }
 
 func (l *large) remove(r data.Ref, h uint64) {
 	l.ranks.Delete(l.score(r), l.arena.Key(r))
 	l.members.Remove(l.arena, l.hash, h, r)
 	l.free(r)
+	l.charge()
 }
 
 // removeRange removes n elements from rank first on.
@@ -89,6 +99,7 @@ func (l *large) removeRange(first, n int) {
 		l.members.Remove(l.arena, l.hash, h, r)
 		l.free(r)
 	})
+	l.charge()
 }
 
 // rankOf returns how many elements are before a bound, or with after before the
@@ -115,7 +126,7 @@ func (l *large) MemBytes() int64 {
 
 // Release implements keyspace.Object.
 func (l *large) Release(n int) (done bool) {
-	l.members = data.Table{}
+	l.members.Clear(l.arena)
 	l.ranks.DeleteRange(0, n, func(_ float64, ref uint32) { l.free(data.Ref(ref)) })
 	return l.ranks.Len() == 0
 }

@@ -1,0 +1,68 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/shard/data"
+)
+
+// memory warns about a node that is running out of memory, and says what will happen when it does.
+func memory(p *patient) *Finding {
+	m := &p.Vitals.Memory
+	used, limit, why := float64(p.last[figures.Memory]), float64(p.Limit), atMaxMemory(m.Policy)
+	// maxmemory only protects the node if it is reached before the limit that the operating system enforces.
+	switch physical := cmp.Or(m.Container, p.Machine); {
+	case p.Limit == 0 || physical > 0 && p.Limit >= physical:
+		used, limit, why = max(used, float64(m.Resident)), float64(physical), withoutMaxMemory(m)
+	case p.Vitals.Evicts: // Being full is the normal state of a cache.
+		return nil
+	}
+	switch {
+	case limit == 0:
+	case used >= fullShare*limit:
+		return warning("memory", fmt.Sprintf("%s has used %.0f %% of its memory.", p.name, 100*used/limit), why)
+	case used+p.Vitals.Growth*fullSoon.Seconds() > limit:
+		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, Span(int64((limit-used)/p.Vitals.Growth))), why)
+	}
+	return nil
+}
+
+func atMaxMemory(policy string) string {
+	const advice = " Raise maxmemory, or add a node to take over some of its keys."
+	if strings.HasPrefix(policy, "volatile") {
+		return "At maxmemory it evicts keys that have a TTL, and refuses writes when none are left." + advice
+	}
+	return "At maxmemory it refuses writes with an OOM error." + advice
+}
+
+func withoutMaxMemory(m *figures.MemoryVitals) string {
+	place, cause := "machine", "maxmemory is 0"
+	if m.Container > 0 {
+		place = "container"
+	}
+	if m.MaxMemory > 0 {
+		cause = "maxmemory is not below the memory of its " + place
+	}
+	return "Because " + cause + ", it will neither evict keys nor refuse writes. The operating system will kill it when the " +
+		place + " runs out of memory. Set maxmemory to about 70 % of that memory, or add a node."
+}
+
+// shardWarnUtilization is the fraction of a shard's capacity from which health warns.
+const shardWarnUtilization = 0.75
+
+// shardCapacity reports a shard that is close to the most that a shard can hold, regardless of free memory.
+func shardCapacity(p *patient) *Finding {
+	m := &p.Vitals.Memory
+	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an OOM error, "+
+		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.", data.Capacity>>30)
+	switch {
+	case m.ShardUtilization >= 1:
+		return &Finding{Name: "shard_full", Level: Bad, Say: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Why: why}
+	case m.ShardUtilization >= shardWarnUtilization:
+		return warning("shard_full", fmt.Sprintf("Shard %d on %s is %.0f %% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/figures"
+)
+
+// A warning about memory must say what will really happen to the node.
+func TestMemoryFindingsNameTheConsequence(t *testing.T) {
+	type vitals = figures.MemoryVitals
+	for _, tc := range []struct {
+		limit    int64
+		memory   vitals
+		say, why string
+	}{
+		{100, vitals{MaxMemory: 100, Policy: "noeviction", Container: 200}, "90 %", "it refuses writes"},
+		{100, vitals{MaxMemory: 100, Policy: "volatile-lru"}, "90 %", "evicts keys that have a TTL"},
+		{100, vitals{MaxMemory: 100, Policy: "allkeys-lru", Container: 200}, "All is well", ""},
+		{200, vitals{Policy: "allkeys-lru", Container: 200, Resident: 190}, "95 %", "kill it when the container"},
+		{100, vitals{MaxMemory: 500, Policy: "allkeys-lru", Container: 100}, "90 %", "maxmemory is not below"},
+		{0, vitals{Policy: "noeviction", Resident: 850}, "85 %", "kill it when the machine"},
+		{0, vitals{FullestShard: 3, ShardUtilization: 0.74}, "All is well", ""},
+		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75 % full", "at most 14 GiB"},
+		{0, vitals{FullestShard: 3, ShardUtilization: 1}, "Shard 3 on b is full", "refuses writes"},
+	} {
+		n := figures.Node{Number: 2, Limit: tc.limit, Machine: 1000}
+		n.Past = figures.Series{Step: 1, Moments: []figures.Moment{{Values: figures.Values{figures.Memory: 90}}}}
+		n.Vitals.Memory, n.Vitals.Evicts = tc.memory, tc.memory.MaxMemory > 0 && tc.memory.Policy == "allkeys-lru"
+		f := Judge(&Cluster{Status: three(2), Nodes: []figures.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]
+		if !strings.Contains(f.Say, tc.say) || !strings.Contains(f.Why, tc.why) {
+			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Say, f.Why, tc.say, tc.why)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// maxHistoryNodes is how many processes a History tracks individually. The counters of those that have not reported for
+// the longest time are merged into one sum. It is well above the number of nodes that a cluster can have.
+const maxHistoryNodes = 2048
+
+// History turns the reports of shards into totals that never decrease. Each process counts its own work, and History
+// remembers the last figures of processes that have failed, left the cluster or given away all their shards. It is safe
+// for concurrent use.
+type History struct {
+	mu     sync.Mutex
+	nodes  []nodeHistory // ordered by their last report, the most recent last
+	merged keyspace.Counters
+}
+
+type nodeHistory struct {
+	id, resets uint64
+	counters   keyspace.Counters
+}
+
+// Totals records the reports in f, and returns the sum over all processes that have ever reported.
+func (h *History) Totals(f *Figures) keyspace.Counters {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, report := range f.reports {
+		h.record(report)
+	}
+	sum := h.merged
+	for i := range h.nodes {
+		sum = sum.Plus(h.nodes[i].counters)
+	}
+	return sum
+}
+
+func (h *History) record(report engine.CounterReport) {
+	node := nodeHistory{report.Node, report.Resets, report.Open.Plus(report.Closed)}
+	if i := slices.IndexFunc(h.nodes, func(n nodeHistory) bool { return n.id == node.id }); i >= 0 {
+		switch known := h.nodes[i]; {
+		case known.resets > node.resets:
+			node = known
+		case known.resets == node.resets: // A report is too low if one of the node's shards could not be asked.
+			node.counters = node.counters.Max(known.counters)
+		}
+		h.nodes = slices.Delete(h.nodes, i, i+1)
+	} else if len(h.nodes) == maxHistoryNodes {
+		h.merged = h.merged.Plus(h.nodes[0].counters)
+		h.nodes = slices.Delete(h.nodes, 0, 1)
+	}
+	h.nodes = append(h.nodes, node)
+}
+
+// Reset forgets all reports.
+func (h *History) Reset() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.nodes, h.merged = nil, keyspace.Counters{}
+}
+
+// AddReport adds a report to those of the same node. The counters of closed shards are taken from the earliest report,
+// because a shard that has reported may be closed before the next one reports, and must not be counted twice.
+func (f *Figures) AddReport(report engine.CounterReport) {
+	i := slices.IndexFunc(f.reports, func(r engine.CounterReport) bool { return r.Node == report.Node })
+	if i < 0 {
+		f.reports = append(f.reports, report)
+		return
+	}
+	sum := &f.reports[i]
+	sum.Resets, sum.Open, sum.Closed = min(sum.Resets, report.Resets), sum.Open.Plus(report.Open), sum.Closed.Min(report.Closed)
+}
+
+// Clone returns a copy that shares no memory with f.
+func (f *Figures) Clone() Figures {
+	clone := *f
+	clone.reports = slices.Clone(f.reports)
+	return clone
+}

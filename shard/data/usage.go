@@ -1,0 +1,49 @@
+package data
+
+import "unsafe"
+
+// This file measures an arena. The section "Memory accounting" of ARCHITECTURE.md describes how the figures are used.
+
+// Footprint returns the bytes of data that the arena stands for: its records, the structures on Go's heap that were
+// charged to it with AddHeapBytes, and the arena itself. This is the figure that counts toward maxmemory.
+func (a *Arena) Footprint() int64 { return a.used + a.heap + int64(unsafe.Sizeof(*a)) }
+
+// ResidentFootprint returns Footprint plus the unused parts of the arena's pages.
+func (a *Arena) ResidentFootprint() int64 { return a.Footprint() + a.Resident() - a.used }
+
+// AddHeapBytes charges n bytes on Go's heap to the arena, or credits them if n is negative. It is for structures that
+// belong to the arena's data but are not records, such as tables and list nodes.
+func (a *Arena) AddHeapBytes(n int64) { a.heap += n }
+
+// HeapSize returns the size of the block in which Go allocates a small object of n bytes. It is exact up to 256 bytes,
+// and ignores the rounding of larger objects, which is at most an eighth.
+func HeapSize(n uintptr) int64 {
+	if n <= 32 {
+		return int64(n+7) &^ 7
+	}
+	return int64(n+15) &^ 15
+}
+
+// Capacity is how many bytes of records of up to 4 KiB an arena accepts from clients. It is less than a Ref can address,
+// so that commands which have been admitted, and commands which are allowed when memory is short, can complete.
+const Capacity = int64(maxPages) * pageBytes * 7 / 8
+
+// SetMaxPages lowers the number of pages that the arena can address, so that tests can fill it.
+func (a *Arena) SetMaxPages(n int) { a.maxPages = min(n, maxPages) }
+
+func (a *Arena) heldPages() int { return len(a.pages) - len(a.spare) }
+
+// Utilization returns the used fraction of the arena's Capacity. A fragmented arena runs out of pages before its records
+// reach Capacity, so the fraction of pages in use is returned if that is higher.
+func (a *Arena) Utilization() float64 {
+	records := float64(a.used-a.largeUsed) / float64(Capacity) * float64(maxPages) / float64(a.maxPages)
+	pages := float64(a.heldPages()) / float64(a.maxPages-a.maxPages/16)
+	return max(records, pages)
+}
+
+// Full reports whether commands that add data must be refused because the arena has reached its Capacity.
+func (a *Arena) Full() bool { return len(a.pages) >= a.maxPages/2 && a.Utilization() >= 1 }
+
+// Exhausted reports whether the arena is about to run out of pages. Replicas and moves, which must accept whatever the
+// primary has accepted, give up only at this point.
+func (a *Arena) Exhausted() bool { return a.heldPages() >= a.maxPages-a.maxPages/64 }

@@ -1,0 +1,114 @@
+package replay
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Accounts are the node-wide counters to which a Replay charges its memory. Any of them may be nil. The section "Memory
+// accounting" of ARCHITECTURE.md describes the model.
+type Accounts struct {
+	// Data is charged with the bytes of the shards that the log's primary serves.
+	Data *atomic.Int64
+	// Transit is charged with the bytes of shards that are moving to the primary, or that it has given away.
+	Transit *atomic.Int64
+	// Freeing counts the shards in Data that have deleted values whose memory has not been freed yet.
+	Freeing *atomic.Int64
+}
+
+// usage is an amount for each of the Accounts.
+type usage struct{ data, transit, freeing int64 }
+
+func (u usage) minus(v usage) usage {
+	return usage{u.data - v.data, u.transit - v.transit, u.freeing - v.freeing}
+}
+
+func (a Accounts) add(u usage) {
+	add := func(counter *atomic.Int64, n int64) {
+		if counter != nil && n != 0 {
+			counter.Add(n)
+		}
+	}
+	add(a.Data, u.data)
+	add(a.Transit, u.transit)
+	add(a.Freeing, u.freeing)
+}
+
+// ledger is the total that a Replay has charged. It is withdrawn as a whole when the Replay ends, so that no error path
+// can leave bytes behind in the node's accounts. It is safe for concurrent use.
+type ledger struct {
+	mu       sync.Mutex
+	total    usage
+	accounts Accounts
+	closed   bool
+}
+
+func (l *ledger) add(u usage) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.total = l.total.minus(usage{}.minus(u))
+	l.accounts.add(u)
+}
+
+// moveTo moves the total to other accounts. After a call with final set, further calls have no effect.
+func (l *ledger) moveTo(accounts Accounts, final bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return
+	}
+	if accounts != l.accounts {
+		l.accounts.add(usage{}.minus(l.total))
+		accounts.add(l.total)
+	}
+	l.accounts, l.closed = accounts, final
+}
+
+// ChargeTo moves the memory of the shards to other accounts, which are kept up to date until Close or End. It may be
+// called from any goroutine.
+func (r *Replay) ChargeTo(accounts Accounts) { r.workers.ledger.moveTo(accounts, false) }
+
+// Used returns the bytes of all shards. It may be called from any goroutine.
+func (r *Replay) Used() int64 {
+	l := &r.workers.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total.data + l.total.transit
+}
+
+// chargeGranularity is the number of bytes by which a shard must change before the accounts are updated, so that an
+// ordinary write touches no shared counter. Collect charges the remainder.
+const chargeGranularity = 16 << 10
+
+// charge updates the ledger if the size of the data has changed by at least granularity bytes.
+func (d *Data) charge(l *ledger, granularity int64) {
+	now := usage{data: d.KS.Arena.Footprint()}
+	if d.inTransit {
+		now = usage{transit: now.data}
+	} else if d.KS.Garbage() {
+		now.freeing = 1
+	}
+	change := now.minus(d.charged)
+	if change.freeing != 0 || max(change.data, -change.data, change.transit, -change.transit) >= granularity {
+		l.add(change)
+		d.charged = now
+	}
+}
+
+// credit takes data that the Replay no longer holds out of the ledger.
+func (d *Data) credit(l *ledger) {
+	l.add(usage{}.minus(d.charged))
+	d.charged = usage{}
+}
+
+// setInTransit moves the data of shard n between Accounts.Data and Accounts.Transit, once the operations that were sent
+// before have been applied.
+func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
+	if d == nil {
+		return
+	}
+	r.workers.send(n, change{do: func() {
+		d.inTransit = inTransit
+		d.charge(&r.workers.ledger, 1)
+	}})
+}
