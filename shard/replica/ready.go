@@ -138,7 +138,7 @@ func (r *Replica) stored(rd *raft.Ready) error {
 			return fmt.Errorf("replica: %w", err)
 		}
 		r.applied, r.appliedTerm = meta.GetIndex(), meta.GetTerm()
-		r.snapAt, r.triedAt, r.bytesSince = r.applied, r.applied, 0
+		r.snapAt, r.triedAt, r.bytesSince, r.keptBytes = r.applied, r.applied, 0, 0
 		r.setConf(meta.GetConfState())
 		r.loseProposals()
 	}
@@ -198,7 +198,7 @@ func (r *Replica) compact() error {
 	if r.applied-r.triedAt < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.triedAt) {
 		return nil
 	}
-	r.triedAt, r.bytesSince = r.applied, 0
+	r.triedAt, r.bytesSince, r.keptBytes = r.applied, 0, r.keptBytes+r.bytesSince
 	s, err := r.freshSnapshot()
 	if err != nil {
 		r.oversize++
@@ -206,14 +206,13 @@ func (r *Replica) compact() error {
 	}
 	r.due, r.snapAt = fromSnapshot(s), r.applied
 	r.dueFirst = 0
-	if r.applied > r.cfg.KeepEntries {
-		first, _ := r.store.FirstIndex()
-		// The entry that is kept before the first one tells its term only.
-		if keep := r.applied - r.cfg.KeepEntries; keep >= first {
-			r.dueFirst = keep
-			if err := r.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
-				return fmt.Errorf("replica: %w", err)
-			}
+	var keep uint64
+	keep, r.keptBytes = r.store.suffix(r.applied, r.cfg.KeepEntries, r.cfg.KeepBytes)
+	// The entry that is kept before the first one tells its term only.
+	if first, _ := r.store.FirstIndex(); keep >= first {
+		r.dueFirst = keep
+		if err := r.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
+			return fmt.Errorf("replica: %w", err)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -77,10 +78,10 @@ type Config struct {
 	ElectionTicks int
 	// HeartbeatTicks is how often a leader makes itself heard: 3.
 	HeartbeatTicks int
-	// A snapshot is made after SnapshotEvery entries (4096) or SnapshotBytes of
-	// them (16 MiB). KeepEntries (512) before it stay in the log, so that those
-	// who lag a little need not be sent the snapshot.
-	SnapshotEvery, SnapshotBytes, KeepEntries uint64
+	// A snapshot is made after SnapshotEvery entries (4096) or SnapshotBytes of them (4 MiB). Up to KeepEntries (512)
+	// and KeepBytes (1 MiB) before it stay in the log, so that a replica that lags a little does not need the snapshot.
+	// The applied part of the log is therefore bounded by SnapshotBytes plus KeepBytes.
+	SnapshotEvery, SnapshotBytes, KeepEntries, KeepBytes uint64
 	// Warn, if set, logs unexpected events, Note raft's own messages, such as changes of the leader.
 	Warn, Note func(format string, args ...any)
 }
@@ -89,7 +90,8 @@ func (c *Config) fill() {
 	setDefault(&c.ElectionTicks, 10)
 	setDefault(&c.HeartbeatTicks, 3)
 	setDefault(&c.SnapshotEvery, 4096)
-	setDefault(&c.SnapshotBytes, 16<<20)
+	setDefault(&c.SnapshotBytes, 4<<20)
+	setDefault(&c.KeepBytes, 1<<20)
 	setDefault(&c.KeepEntries, 512)
 	if c.Note == nil {
 		c.Note = func(string, ...any) {}
@@ -118,6 +120,7 @@ type Replica struct {
 
 	// The last snapshot, and what came since.
 	snapAt, triedAt, bytesSince uint64
+	keptBytes                   uint64 // of the applied entries that bytesSince does not count
 	oversize                    int
 	due                         *wal.Snapshot // made, and not saved yet
 	dueFirst                    uint64
@@ -162,6 +165,7 @@ func New(cfg Config) (*Replica, error) {
 	}
 	r.applied, r.appliedTerm = state.Snapshot.Index, state.Snapshot.Term
 	r.snapAt, r.triedAt = r.applied, r.applied
+	_, r.keptBytes = store.suffix(r.applied, math.MaxUint64, math.MaxUint64)
 	r.node, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.ID, ElectionTick: cfg.ElectionTicks, HeartbeatTick: cfg.HeartbeatTicks,
 		Storage: store, Applied: r.applied,
@@ -212,6 +216,7 @@ type Status struct {
 	// newest snapshot.
 	First, Last, Snapshot uint64
 	LastTerm              uint64 // of the entry Last
+	LogBytes              uint64 // of the applied entries that are still in the log
 	// Oversize counts snapshots that were not made because of MaxSnapshot.
 	Oversize int
 	Conf     Conf
@@ -234,7 +239,7 @@ func (r *Replica) Status() Status {
 	return Status{
 		ID: r.cfg.ID, Term: r.term, Leader: r.lead, IsLeader: r.leads(), Settled: r.settled(),
 		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm, Snapshot: r.snapAt,
-		Oversize: r.oversize, Conf: r.conf, Peers: r.peers(),
+		LogBytes: r.keptBytes + r.bytesSince, Oversize: r.oversize, Conf: r.conf, Peers: r.peers(),
 	}
 }
 

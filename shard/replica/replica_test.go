@@ -348,3 +348,47 @@ func FuzzAdmit(f *testing.F) {
 		}
 	})
 }
+
+// stateless is a machine whose entries change nothing.
+type stateless struct{}
+
+func (stateless) Apply(uint64, []byte) {}
+func (stateless) Snapshot() []byte     { return nil }
+func (stateless) Restore([]byte) error { return nil }
+
+func TestLogIsBoundedInBytes(t *testing.T) {
+	log, err := wal.Open(disk.NewMemory(), wal.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, first, err := Bootstrap(1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := log.Save(0, first); err != nil {
+		t.Fatal(err)
+	}
+	r, err := New(Config{ID: 1, Machine: stateless{}, State: state})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Tick()
+	const size, limit = 500 << 10, 6 << 20
+	for range 60 {
+		for r.HasReady() {
+			if err := log.Save(0, r.Ready().Save); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := r.Advance(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s, segments := r.Status(), log.Stats().Segments
+		if (s.Last+1-s.First)*size > limit || s.LogBytes > limit || segments > 4 {
+			t.Fatalf("the log has entries %d to %d, %d bytes and %d segments", s.First, s.Last, s.LogBytes, segments)
+		}
+		if _, err := r.Propose(make([]byte, size)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

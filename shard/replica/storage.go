@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -23,6 +24,22 @@ type storage struct {
 
 // Snapshot is raft.Storage's.
 func (s *storage) Snapshot() (*pb.Snapshot, error) { return s.fresh() }
+
+// suffix finds the longest run of entries that ends at index last and is within both limits. It returns the index
+// before that run, and the bytes of its data.
+func (s *storage) suffix(last, maxEntries, maxBytes uint64) (before, bytes uint64) {
+	first, _ := s.FirstIndex()
+	entries, _ := s.Entries(first, last+1, math.MaxUint64) // The only possible error means that there are none.
+	before = last
+	for i := len(entries) - 1; i >= 0 && last-before < maxEntries; i-- {
+		size := uint64(len(entries[i].GetData()))
+		if size > maxBytes-bytes {
+			break
+		}
+		before, bytes = before-1, bytes+size
+	}
+	return before, bytes
+}
 
 // newStorage returns the log in state. The entry before the first one that raft may
 // read must be known by its term: that is the snapshot's, or the first one kept.

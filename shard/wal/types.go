@@ -17,7 +17,7 @@ const (
 	// MaxSnapshot bounds the data of one snapshot, which is held in memory.
 	MaxSnapshot = 256 << 20
 	// DefaultSegment is the default of Options.Segment.
-	DefaultSegment = 16 << 20
+	DefaultSegment = 4 << 20
 
 	// reserved is how many bytes of a new segment get their room on the disk at once. So the log goes on for long while
 	// the disk is full of other things.
