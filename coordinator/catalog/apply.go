@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"slices"
+
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -24,6 +26,19 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch
 	return r
+}
+
+// Preview returns the result of an entry that sets settings or loads a script, if applying it now would change
+// nothing. Clients can repeat such entries at will, and they can be large, so they are kept out of the log.
+func (s *State) Preview(e *Entry) (r Result, unchanged bool) {
+	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil {
+		return Result{}, false
+	}
+	trial := *s
+	trial.settings, trial.scripts = slices.Clone(s.settings), slices.Clone(s.scripts)
+	r = trial.change(e)
+	r.Epoch = s.epoch
+	return r, !r.Changed
 }
 
 // change carries out the entry. It makes all checks before it changes anything.

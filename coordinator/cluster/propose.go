@@ -78,6 +78,15 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 			return catalog.Result{Refused: catalog.HeirFirst}, nil
 		}
 	}
+	if _, unchanged := c.preview(e); unchanged {
+		// The answer is only valid if this replica still leads and has applied everything that is committed.
+		if err := c.raft().ReadIndex(ctx); err != nil {
+			return catalog.Result{}, err
+		}
+		if r, unchanged := c.preview(e); unchanged {
+			return r, nil
+		}
+	}
 	e.Request = rand.Uint64()
 	wait := c.store.await(e.Request)
 	defer c.store.giveUp(e.Request)
@@ -90,6 +99,23 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 	default:
 		return catalog.Result{}, replica.ErrUnknown // the entry came with a snapshot
 	}
+}
+
+// preview is catalog.State.Preview for this node's replica.
+func (c *Cluster) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
+	c.store.with(func(s *catalog.State) { r, unchanged = s.Preview(e) })
+	return r, unchanged
+}
+
+// CatalogLog returns the index of the last entry that this node has applied, and the bytes of the applied entries that
+// it still holds.
+func (c *Cluster) CatalogLog() (index, bytes uint64) {
+	r := c.raft()
+	if r == nil {
+		return 0, 0
+	}
+	status := r.Status()
+	return status.Applied, status.LogBytes
 }
 
 // proposed answers a proposal of a node that may not know the leader.

@@ -126,8 +126,12 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 		if len(after.Text) > catalog.MaxUsersBytes {
 			return fmt.Errorf("the rules of all users may take %d KiB together: delete users, or give them fewer rules", catalog.MaxUsersBytes>>10)
 		}
+		unchanged := after.SameUsers(before.Stored)
+		if unchanged { // The swap then only verifies that this node's users are current, which needs no log entry.
+			after = before.Stored
+		}
 		swapped, err := keeper.SwapSettings(ctx, settings.OfUsers(before.Stored), settings.OfUsers(after))
-		if err != nil {
+		if err != nil || swapped && unchanged {
 			return err
 		}
 		for now := usersOf(srv); now == before || swapped && now.Epoch == before.Epoch; now = usersOf(srv) {

@@ -22,6 +22,13 @@ type Stored struct {
 	Superseded bool
 }
 
+// SameUsers reports whether s and other differ in nothing but their epoch.
+func (s Stored) SameUsers(other Stored) bool {
+	_, s.Text, _ = strings.Cut(s.Text, " ")
+	_, other.Text, _ = strings.Cut(other.Text, " ")
+	return s == other
+}
+
 // Store returns the users of the draft. random becomes their secret if they have none yet; it must have no spaces.
 func (d *Draft) Store(random string) Stored {
 	b := fmt.Appendf(nil, "%d %s", d.from.Epoch+1, cmp.Or(d.from.secret, random))
