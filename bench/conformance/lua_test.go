@@ -1,0 +1,151 @@
+package conformance
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"strconv"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+)
+
+var (
+	luaSeed  = flag.Uint64("lua.seed", 1, "the seed of TestLuaDifferential; 0 chooses one at random")
+	luaCases = flag.Int("lua.cases", 3000, "how many random scripts TestLuaDifferential runs")
+)
+
+// luaHarness surrounds a case. It calls the case in protected mode and describes each result exactly: numbers with 17
+// digits and their sign, and tables with sorted keys, because Lua does not define their order. Error messages are
+// compared by coordinator/script's tests; here it only matters whether a case fails.
+const luaHarness = `local function case(...) %s
+end
+local function show(v)
+	if type(v) == 'number' then return string.format('%%.17g', v) end
+	if type(v) == 'string' then return '"' .. v end
+	if type(v) == 'boolean' then return tostring(v) end
+	if type(v) ~= 'table' then return type(v) end
+	local fields = {}
+	for key, value in pairs(v) do fields[#fields + 1] = show(key) .. '=' .. show(value) end
+	table.sort(fields)
+	return '{' .. table.concat(fields, ', ') .. '}'
+end
+local function report(ok, ...)
+	if not ok then return {'error'} end
+	local results = {}
+	for i = 1, select('#', ...) do results[i] = show((select(i, ...))) end
+	return results
+end
+return report(pcall(case, 1, 'two', nil, 4))`
+
+// luaCase is one script.
+type luaCase struct {
+	code string
+	// direct means that the code is the whole script, so that the conversion of its result to a reply is compared.
+	direct bool
+	// ulps is by how many units in the last place the single result may differ. It is 0 except for the transcendental
+	// functions, whose last bits depend on Redis's C library.
+	ulps uint64
+}
+
+// luaRegressions are inputs that once gave a different result.
+var luaRegressions = []string{
+	`return 1 % 0.1, tostring(-5 % 5), 5 % 0, 5 % math.huge, -5 % math.huge`,
+	`local h = 5381 for i = 1, 40 do h = (h * 2654435761 + i) % 4294967296 end return h`,
+	`local z = tonumber('0') return z * -1, z / -5, -z + -z, -z - z, 1 / (z * -1), -1e-200 * (z + 1e-200)`,
+	`return 10 ^ 308, 10 ^ -5, 2 ^ 0.5, 2 ^ -1074, math.log10(1000), math.log10(1e15), math.exp(1), math.sin(math.pi)`,
+	`local t = loadstring('return {' .. string.rep('7,', 30000) .. '8}')() return #t, t[25551], t[30001]`,
+	`return loadstring('return {' .. string.rep('7,', 50) .. '...}')(1, 2)`,
+	`return {1, 2, k = tostring(3)}, {unpack({1, 2}), k = unpack({3, 4})}`,
+	`local t = {1, 2, 3, x = 4, y = 5} for k in pairs(t) do t[k] = nil end return t`,
+	`return #setmetatable({1}, {__len = function() return 5 end}), '1' + setmetatable({}, {__add = rawequal})`,
+	`return select(2, pcall(error, 12)), select(2, pcall(function() error(12) end)), 1e999, 0xffffffffffffffffff`,
+	`local seen = {} seen[19539220] = 1 seen[60000000] = 2 return seen, tonumber('1\0')`,
+	`local function f(...) local function g() arg = arg.n end g() return arg end return f(1, 2)`,
+}
+
+// TestLuaDifferential runs random Lua expressions, library calls and programs on Redis 7.0 and on Troupe, and compares
+// the replies. For a long run:
+//
+//	go test ./bench/conformance -run LuaDifferential -lua.seed 0 -lua.cases 1000000 -timeout 1h
+func TestLuaDifferential(t *testing.T) {
+	if *rewrite {
+		t.Skip("recording")
+	}
+	t.Setenv("LC_ALL", "C") // Redis compares strings in the order of its locale.
+	var clients []*redis.Client
+	for _, server := range []*target.Server{target.StartRedis(t), target.Start(t, configurations[0].troupe)} {
+		c := redis.NewClient(&redis.Options{Addr: server.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
+		defer c.Close()
+		clients = append(clients, c)
+	}
+	seed := *luaSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("-lua.seed %d", seed)
+	var batch []luaCase
+	for _, code := range luaRegressions {
+		batch = append(batch, luaCase{code: code})
+	}
+	const batchSize, maxDifferences = 200, 40
+	g, differences := &luaGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}, 0
+	for left := *luaCases; left > 0 && differences < maxDifferences; batch = batch[:0] {
+		for ; left > 0 && len(batch) < batchSize; left-- {
+			batch = append(batch, g.next())
+		}
+		want, got := runLua(t, clients[0], batch), runLua(t, clients[1], batch)
+		for i, c := range batch {
+			if !reflect.DeepEqual(want[i], got[i]) && !withinULPs(want[i], got[i], c.ulps) {
+				differences++
+				t.Errorf("%s\n Redis: %.400q\nTroupe: %.400q", c.code, fmt.Sprint(want[i]), fmt.Sprint(got[i]))
+			}
+		}
+	}
+}
+
+// runLua returns the reply to each case. An error reply becomes its text.
+func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
+	pipeline := c.Pipeline()
+	pipeline.ScriptFlush(t.Context()) // Redis 7.0 would keep every script.
+	calls := make([]*redis.Cmd, len(cases))
+	for i, c := range cases {
+		script := c.code
+		if !c.direct {
+			script = fmt.Sprintf(luaHarness, c.code)
+		}
+		calls[i] = pipeline.Eval(t.Context(), script, nil)
+	}
+	_, _ = pipeline.Exec(t.Context()) // Each call has its own error.
+	replies := make([]any, len(cases))
+	for i, call := range calls {
+		switch err := call.Err().(type) {
+		case nil:
+			replies[i] = call.Val()
+		case redis.Error:
+			replies[i] = "error reply: " + err.Error()
+		default:
+			t.Fatalf("%s: %v", cases[i].code, err)
+		}
+	}
+	return replies
+}
+
+// withinULPs reports whether two replies are single numbers of the same sign that differ by at most ulps.
+func withinULPs(a, b any, ulps uint64) bool {
+	bits := func(reply any) (uint64, bool) {
+		list, _ := reply.([]any)
+		if len(list) != 1 {
+			return 0, false
+		}
+		f, err := strconv.ParseFloat(fmt.Sprint(list[0]), 64)
+		return math.Float64bits(f), err == nil && !math.IsNaN(f)
+	}
+	x, okX := bits(a)
+	y, okY := bits(b)
+	return okX && okY && max(x, y)-min(x, y) <= ulps
+}
