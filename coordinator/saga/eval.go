@@ -125,7 +125,7 @@ func runScript(t *Tx, what script.Request) {
 	}
 	req.Seed, req.Caller = t.env.scriptSeed(), caller
 	if t.exec.hurried() {
-		req.MaxSteps, req.OutOfSteps = inlineSteps, tooLong
+		req.MaxSteps, req.OutOfSteps, req.OnEventLoop = inlineSteps, tooLong, true
 		caller.began = t.env.Running.ticks.Load()
 	} else {
 		caller.running = t.env.Running.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
@@ -235,6 +235,11 @@ type scriptCaller struct {
 	began    uint64 // tick in which it began there
 }
 
+// Overdue implements script.Preemptor.
+func (c *scriptCaller) Overdue() bool {
+	return c.running == nil && c.t.env.Running.ticks.Load()-c.began >= inlineTicks
+}
+
 // Call implements script.Caller.
 func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	info, err := c.resolve(args)
@@ -242,7 +247,7 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 		c.reject(info, err, w)
 		return
 	}
-	if c.running == nil && c.t.env.Running.ticks.Load()-c.began >= inlineTicks {
+	if c.Overdue() {
 		panic(script.Abort{Reason: tooLong})
 	}
 	if c.running != nil && info.Flags&command.Write != 0 && !c.t.env.Running.mayWrite(c.running) {

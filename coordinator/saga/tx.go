@@ -139,6 +139,24 @@ type Local interface {
 	RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply.Writer, t *Tx)
 }
 
+// Preparer is implemented by a Local that has commands with a part that is too slow for an event loop.
+type Preparer interface {
+	// Preparation returns that part of a command, or nil. It may be called on any goroutine.
+	Preparation(cmd *command.Info, args [][]byte) (work func() any)
+}
+
+// runLocal runs a command of the connection. Its slow part, if any, runs first and off the event loop.
+func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
+	if p, ok := t.Call.Local.(Preparer); ok {
+		if work := p.Preparation(cmd, args); work != nil {
+			t.Way().LeaveLoop()
+			t.Prepared = work()
+			defer func() { t.Prepared = nil }()
+		}
+	}
+	t.exec.local(t, cmd, args)
+}
+
 // executor runs a program's steps: inline or by messages.
 type executor interface {
 	// do runs steps at their shards, in an order that keeps each shard's, and
@@ -176,9 +194,12 @@ type Tx struct {
 
 // scripting is what a Tx knows of the script that it runs.
 type scripting struct {
-	scripted  bool // the program under way is a command of a script
-	unheard   bool // whose reply the script does not want
-	script    *scriptRun
+	scripted bool // the program under way is a command of a script
+	unheard  bool // whose reply the script does not want
+	script   *scriptRun
+	// Prepared is the result of the slow part of the local command that is running. See Preparer.
+	Prepared any
+
 	functions *script.Functions // as the transaction has changed them, nil: it has not
 }
 
@@ -308,7 +329,7 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), Unheard: t.unheard}
 		t.exec.do(t, t.one[:], t.Out)
 	case command.RouteLocal:
-		t.exec.local(t, cmd, args)
+		t.runLocal(cmd, args)
 		if then := t.then; then.Cmd != nil {
 			t.then = Queued{}
 			t.Run(then.Cmd, then.Args)

@@ -29,7 +29,18 @@ func (m *vm) checkNumber(L *lua.LState, n int) float64 {
 	return f
 }
 
-func (m *vm) checkInt(L *lua.LState, n int) int { return int(truncate(m.checkNumber(L, n))) }
+// checkInt reads an argument that Lua converts to a C int, which keeps its low 32 bits.
+func (m *vm) checkInt(L *lua.LState, n int) int { return int(int32(m.checkPosition(L, n))) }
+
+// checkPosition reads a position in a string, for which Lua keeps 64 bits.
+func (m *vm) checkPosition(L *lua.LState, n int) int { return int(truncate(m.checkNumber(L, n))) }
+
+func (m *vm) optPosition(L *lua.LState, n, otherwise int) int {
+	if L.Get(n) == lua.LNil {
+		return otherwise
+	}
+	return m.checkPosition(L, n)
+}
 
 func (m *vm) optInt(L *lua.LState, n, otherwise int) int {
 	if L.Get(n) == lua.LNil {

@@ -27,10 +27,12 @@ func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 		return nil, errNoArguments
 	}
 	m.args, m.argText = m.args[:0], m.argText[:0]
+	size := 0
 	for i := 1; i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
 			m.args = append(m.args, bytesOf(string(v)))
+			size += len(v)
 		case lua.LNumber:
 			from := len(m.argText)
 			m.argText = appendArg(m.argText, float64(v))
@@ -38,6 +40,11 @@ func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 		default:
 			return nil, errArgumentType
 		}
+	}
+	// The command copies each argument, even if all of them are the same string.
+	if m.work(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
+		m.end(errMemory)
+		m.stop(L)
 	}
 	return m.args, ""
 }

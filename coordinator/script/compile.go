@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
+	"github.com/troupedb/troupe/coordinator/script/codegen"
 	"github.com/troupedb/troupe/coordinator/script/syntax"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/parse"
 )
 
@@ -15,13 +16,21 @@ const (
 	// scriptName and libraryName are what positions in messages begin with.
 	scriptName  = "user_script"
 	libraryName = "user_function"
-	// maxCode is the longest function: jumps have 18 bits with a sign.
-	maxCode = 1<<17 - 1
-	// maxConstants is the number of constants an instruction can address.
-	maxConstants = 1<<18 - 1
-	// maxUpvalues is what fits in the prototype's count.
-	maxUpvalues = 255
+	// MaxScriptBytes bounds the text of a script, a library or a chunk of loadstring.
+	MaxScriptBytes = 12 << 20
+	// maxTokens bounds the tokens of such a text. The time and the memory that compiling takes are proportional to
+	// them: at this limit, about half a second and 100 MB.
+	maxTokens = 500_000
+	// maxDebuggedTokens is maxTokens for the debugger, which adds a call with all local variables to every statement.
+	maxDebuggedTokens = 30_000
+	// maxInlineCompile is the length of the longest text that may be compiled on an event loop, which takes a few
+	// milliseconds.
+	maxInlineCompile = 16 << 10
 )
+
+// largeCompilation is held while a text longer than maxInlineCompile is compiled, so that the memory of concurrent
+// compilations does not add up. An event loop never waits for it.
+var largeCompilation sync.Mutex
 
 // chunkKind tells what the compiler may assume of a chunk.
 type chunkKind uint8
@@ -38,62 +47,65 @@ type syntaxError string
 
 func (e syntaxError) Error() string { return string(e) }
 
-// compileScript turns a script's text into a cache entry; the error is a
-// reply.Error.
+func tooLargeError(name string) error {
+	return syntaxError(fmt.Sprintf("%s:1: chunk is larger than %d MiB", name, MaxScriptBytes>>20))
+}
+
+func scriptError(err error) reply.Error {
+	return reply.Error("ERR Error compiling script (new function): " + oneLine(err.Error()))
+}
+
+// compileScript compiles the text of a script. The error is a reply.Error.
 func compileScript(sha, body string, kind chunkKind) (*compiled, error) {
 	flags, rest, err := ReadShebang(body)
 	if err != nil {
 		return nil, err
 	}
-	c := &compiled{sha: sha, body: body, flags: flags}
-	c.proto, c.names, err = compileChunk(rest, scriptName, kind)
+	c, err := compileChunk(rest, scriptName, kind)
 	if err != nil {
-		return nil, reply.Error("ERR Error compiling script (new function): " + oneLine(err.Error()))
+		return nil, scriptError(err)
 	}
+	c.sha, c.flags = sha, flags
 	return c, nil
 }
 
-// compileChunk compiles Lua text to the prototype of its main function, whose
-// upvalues are the interpreter's helpers (see helperNames) that it uses.
-func compileChunk(text, name string, kind chunkKind) (proto *lua.FunctionProto, names varNames, err error) {
+// compileChunk compiles Lua text. The upvalues of its main function are the interpreter's helpers that it uses.
+func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = syntaxError(fmt.Sprintf("%s:1: chunk cannot be compiled (%v)", name, r))
 		}
 	}()
-	if err := syntax.Check(text); err != nil { // bytecode is no text either
-		return nil, nil, syntaxError(name + ":" + err.Error())
+	if len(text) > MaxScriptBytes {
+		return nil, tooLargeError(name)
+	}
+	if len(text) > maxInlineCompile {
+		largeCompilation.Lock()
+		defer largeCompilation.Unlock()
+	}
+	tokens := maxTokens
+	if kind == debugChunk {
+		tokens = maxDebuggedTokens
+	}
+	// This check builds nothing, so a text with too many tokens costs no memory. It also rejects bytecode.
+	isLocalFunction, err := syntax.Check(text, tokens)
+	if err != nil {
+		return nil, syntaxError(name + ":" + err.Error())
 	}
 	stmts, err := parse.Parse(strings.NewReader(text), name)
 	if err != nil {
-		return nil, nil, parseError(err, name)
+		return nil, parseError(err, name)
 	}
-	main, names, err := rewriteChunk(stmts, text, name, kind)
+	w := newRewriter(name, kind, isLocalFunction)
+	main, err := w.rewriteChunk(stmts, 1+strings.Count(text, "\n"))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	outer, err := lua.Compile(main, name)
+	proto, err := codegen.Compile(main, name, w.runtime())
 	if err != nil {
-		return nil, nil, compileError(err, name)
+		return nil, syntaxError(name + ":" + err.Error())
 	}
-	proto = outer.FunctionPrototypes[0]
-	if err := checkProto(proto, name); err != nil {
-		return nil, nil, err
-	}
-	return proto, names, nil
-}
-
-// checkProto refuses functions whose code the instruction format would wrap.
-func checkProto(p *lua.FunctionProto, name string) error {
-	if len(p.Code) > maxCode || len(p.Constants) > maxConstants || len(p.DbgUpvalues) > maxUpvalues {
-		return syntaxError(fmt.Sprintf("%s:%d: function is too large", name, p.LineDefined))
-	}
-	for _, inner := range p.FunctionPrototypes {
-		if err := checkProto(inner, name); err != nil {
-			return err
-		}
-	}
-	return nil
+	return &compiled{proto: proto, names: w.found, size: codegen.Size(proto) + w.found.size()}, nil
 }
 
 // parseError is for the little of Lua 5.1 that gopher-lua does not take, such as "goto" as a name.
@@ -110,14 +122,6 @@ func parseError(err error, name string) error {
 		line = 1
 	}
 	return syntaxError(fmt.Sprintf("%s:%d: syntax error near '%s'", name, line, near))
-}
-
-func compileError(err error, name string) error {
-	var ce *lua.CompileError
-	if errors.As(err, &ce) {
-		return syntaxError(fmt.Sprintf("%s:%d: %s", name, ce.Line, ce.Message))
-	}
-	return syntaxError(name + ": " + err.Error())
 }
 
 // oneLine keeps a message on the one line that a RESP error has.

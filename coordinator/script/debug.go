@@ -49,7 +49,7 @@ func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Write
 	}
 	d := &debugger{Log: log, m: newVM(e), req: req, console: console, step: true}
 	defer d.m.L.Close()
-	d.source = strings.Split(strings.TrimRight(c.body, "\r\n"), "\n")
+	d.source = strings.Split(strings.TrimRight(string(req.Body), "\r\n"), "\n")
 	own := *req
 	own.Caller = d
 	return runOn(d.m, &own, c, out)

@@ -193,14 +193,14 @@ func (d *debugger) redis(args []string) {
 
 // eval runs an expression or statements in an interpreter of their own, with the script's keys and arguments.
 func (d *debugger) eval(code string) {
-	proto, names, err := compileChunk("return "+code, evalName, anyChunk)
+	c, err := compileChunk("return "+code, evalName, anyChunk)
 	if err != nil {
-		if proto, names, err = compileChunk(code, evalName, anyChunk); err != nil {
+		if c, err = compileChunk(code, evalName, anyChunk); err != nil {
 			d.Add("<error> " + err.Error())
 			return
 		}
 	}
-	m, c, req := newVM(d.m.engine), &compiled{proto: proto, names: names}, *d.req
+	m, req := newVM(d.m.engine), *d.req
 	defer m.L.Close()
 	req.MaxSteps = loadSteps
 	m.begin(&req, c)

@@ -2,9 +2,10 @@
 // pools interpreters; Run executes one script against a Caller, who executes
 // redis.call, and appends the script's result as one RESP reply.
 //
-// The interpreter is gopher-lua, behind a compiler pass (rewrite*.go) that
-// removes its differences from Lua 5.1 and makes what a script can grow
-// countable. Libraries, patterns and number formats are our own, so that each
+// The parser and the virtual machine are gopher-lua's. Between them, a rewriter
+// (rewrite*.go) and a code generator (package codegen) remove its differences
+// from Lua 5.1 and make what a script can grow countable.
+// Libraries, patterns and number formats are our own, so that each
 // has a limit. Globals and libraries are read-only proxies, so a pooled
 // interpreter stays clean between scripts, and compiled code reads the usual ones
 // past the proxies. KEYS and ARGV are made anew in place for each run.

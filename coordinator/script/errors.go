@@ -45,6 +45,9 @@ func (p position) prefix() string {
 func (m *vm) fail(L *lua.LState, level int, message string) {
 	if level > 0 {
 		if p, ok := where(L, level); ok {
+			if len(message) > bigString && m.ended == nil {
+				m.reserve(L, len(message))
+			}
 			message = p.prefix() + message
 		}
 	}

@@ -1,7 +1,7 @@
 package script
 
 import (
-	"math"
+	"slices"
 	"strconv"
 	"unsafe"
 
@@ -146,41 +146,56 @@ func (m *vm) forNumber(L *lua.LState) int {
 func (m *vm) checkKey(L *lua.LState) int {
 	t, _ := L.Get(1).(*lua.LTable)
 	k := L.Get(2)
+	if t != nil && t.Metatable != lua.LNil && t.RawGet(k) == lua.LNil {
+		if _, redirected := m.metamethod(L, t, "__newindex").(*lua.LTable); redirected {
+			t = nil
+		}
+	}
 	m.countKey(L, t, k)
 	L.SetTop(2)
 	return 1
 }
 
-// countKey: t may be nil if it is not known.
+// countKey charges for the memory that an assignment to key k of t may allocate. t is nil if it is not known.
 func (m *vm) countKey(L *lua.LState, t *lua.LTable, k lua.LValue) {
-	if n, ok := k.(lua.LNumber); ok && n >= 1 && float64(n) < float64(lua.MaxArrayIndex) && n == lua.LNumber(int(n)) {
-		grow := int(n)
+	if index := arrayIndex(k); index > 0 {
 		if t != nil {
-			grow -= t.MaxN()
+			trimArray(t, index)
+			index -= len(*arrayOf(t))
 		}
-		if grow > 0 {
-			m.charge(L, grow*sizeElement)
+		if index > 0 {
+			m.charge(L, index*sizeElement)
 		}
-		return
+		if index > maxSmallIndex && t != nil { // gopher-lua would append the slots one by one.
+			*arrayOf(t) = slices.Grow(*arrayOf(t), index)
+		}
+	} else if t != nil && t.RawGet(k) == lua.LNil {
+		m.charge(L, sizeField)
 	}
-	if t == nil || k == lua.LNil || t.RawGet(k) != lua.LNil {
-		return
-	}
-	m.charge(L, sizeField)
-	if m.stales == nil {
-		m.stales = make(map[*lua.LTable]int)
-	}
-	m.stales[t]++
 }
 
-// stale is how many of t's keys may be deleted ones, which gopher-lua's tables
-// keep for ever.
-func (m *vm) stale(t *lua.LTable) int {
-	n := m.stales[t]
-	if n == 0 {
-		return 0
+// allocated charges for a table or a closure that one instruction has created.
+func (m *vm) allocated(L *lua.LState) int {
+	switch v := L.Get(1).(type) {
+	case *lua.LTable:
+		m.charge(L, cap(*arrayOf(v))*sizeElement)
+	case *lua.LFunction:
+		m.charge(L, len(v.Upvalues)*sizeUpvalue)
 	}
-	return max(0, n-count(t))
+	return 0
+}
+
+// length is the operator #.
+func (m *vm) length(L *lua.LState) int {
+	switch v := L.Get(1).(type) {
+	case lua.LString:
+		L.Push(integer(int64(len(v))))
+	case *lua.LTable:
+		L.Push(integer(int64(v.Len())))
+	default:
+		m.failNamed(L, "attempt to get length of ", 'l', "", v)
+	}
+	return 1
 }
 
 var arithmetic = map[string]func(a, b float64) float64{
@@ -188,24 +203,43 @@ var arithmetic = map[string]func(a, b float64) float64{
 	"sub": func(a, b float64) float64 { return a - b },
 	"mul": func(a, b float64) float64 { return a * b },
 	"div": func(a, b float64) float64 { return a / b },
-	"mod": func(a, b float64) float64 { return a - math.Floor(a/b)*b },
-	"pow": math.Pow,
+	"mod": luaMod,
+	"pow": luaPow,
 }
 
-// stringArithmetic is an operator with at least one string among its operands.
-func (m *vm) stringArithmetic(op func(a, b float64) float64) lua.LGFunction {
+// operator implements an arithmetic operator for operands of any type. event is its key in arithmetic.
+func (m *vm) operator(event string) lua.LGFunction {
+	op, metaName := arithmetic[event], "__"+event
 	return func(L *lua.LState) int {
-		a, ok1 := toNumber(L.Get(1))
-		b, ok2 := toNumber(L.Get(2))
-		switch {
-		case !ok1:
-			m.failNamed(L, "attempt to perform arithmetic on ", 'a', "left", L.Get(1))
-		case !ok2:
-			m.failNamed(L, "attempt to perform arithmetic on ", 'a', "right", L.Get(2))
+		left, right := L.Get(1), L.Get(2)
+		a, ok1 := toNumber(left)
+		b, ok2 := toNumber(right)
+		if ok1 && ok2 {
+			L.Push(numberValue(op(a, b)))
+			return 1
 		}
-		L.Push(lua.LNumber(op(a, b)))
+		fn := m.metamethod(L, left, metaName)
+		if fn == lua.LNil {
+			fn = m.metamethod(L, right, metaName)
+		}
+		switch {
+		case fn != lua.LNil:
+			L.Push(m.invoke(L, fn, left, right))
+		case !ok1:
+			m.failNamed(L, "attempt to perform arithmetic on ", 'a', "left", left)
+		default:
+			m.failNamed(L, "attempt to perform arithmetic on ", 'a', "right", right)
+		}
 		return 1
 	}
+}
+
+// numberValue returns f as a value, without an allocation if it is a small integer.
+func numberValue(f float64) lua.LValue {
+	if i := int(f); f > 0 && f < float64(len(smallInts)) && float64(i) == f {
+		return smallInts[i]
+	}
+	return lua.LNumber(f)
 }
 
 func (m *vm) negateString(L *lua.LState) int {

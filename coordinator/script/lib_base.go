@@ -72,8 +72,8 @@ func (m *vm) baseGcinfo(L *lua.LState) int {
 func (m *vm) baseError(L *lua.LState) int {
 	level := m.optInt(L, 2, 1)
 	v := L.Get(1)
-	if s, ok := v.(lua.LString); ok && level > 0 {
-		m.fail(L, level, string(s))
+	if s, ok := toText(v); ok && level > 0 {
+		m.fail(L, level, s)
 	}
 	m.raise(L, v)
 	return 0
@@ -168,10 +168,10 @@ func (m *vm) basePairs(L *lua.LState) int {
 func (m *vm) baseNext(L *lua.LState) int {
 	t := m.reading(m.checkTable(L, 1))
 	k := L.Get(2)
-	if k != lua.LNil && m.foreign(t, k) {
+	if k != lua.LNil && foreign(t, k) {
 		m.fail(L, 0, "invalid key to 'next'")
 	}
-	k, v := t.Next(k)
+	k, v := nextEntry(t, k)
 	if k == lua.LNil {
 		L.Push(lua.LNil)
 		return 1
@@ -183,15 +183,12 @@ func (m *vm) baseNext(L *lua.LState) int {
 
 // foreign tells that k was surely never a key of t: gopher-lua would begin
 // again from the first key.
-func (m *vm) foreign(t *lua.LTable, k lua.LValue) bool {
-	if n, ok := k.(lua.LNumber); ok && n >= 1 && int(n) <= t.MaxN() {
-		return false
+func foreign(t *lua.LTable, k lua.LValue) bool {
+	if arrayIndex(k) > 0 {
+		return *arrayOf(t) == nil
 	}
-	if t.RawGet(k) != lua.LNil {
-		return false
-	}
-	first, _ := t.Next(lua.LNil)
-	return first == lua.LNil
+	_, ok := hashKeysOf(t)[k]
+	return !ok
 }
 
 func (m *vm) baseRawequal(L *lua.LState) int {
@@ -259,7 +256,7 @@ func (m *vm) baseTonumber(L *lua.LState) int {
 	if base < 2 || base > 36 {
 		m.argError(L, 2, "base out of range")
 	}
-	L.Push(inBase(trimSpace(s), base))
+	L.Push(inBase(trimSpace(cString(s)), base))
 	return 1
 }
 
@@ -279,7 +276,7 @@ func inBase(s string, base int) lua.LValue {
 	if err != nil && u != math.MaxUint64 {
 		return lua.LNil
 	}
-	if negative {
+	if negative && err == nil {
 		u = -u
 	}
 	return lua.LNumber(u)

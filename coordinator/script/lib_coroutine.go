@@ -7,6 +7,7 @@ type thread struct {
 	fn     *lua.LFunction
 	status string
 	native int // m.native when it was resumed
+	slots  int // of its stack, as far as they have been charged
 }
 
 func (m *vm) coroutineFunctions() library {
@@ -62,6 +63,8 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 	}
 	co.status, co.native = "running", m.native
 	state, err, results := L.Resume(th, co.fn, args...)
+	grown := stackSlots(th) - co.slots
+	co.slots += grown
 	m.native = co.native - 1
 	co.status = "suspended"
 	if state != lua.ResumeYield {
@@ -74,6 +77,7 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 	if m.ended != nil {
 		m.stop(L)
 	}
+	m.charge(L, grown*sizeElement)
 	if state == lua.ResumeOK && len(results) == 1 && results[0] == lua.LNil {
 		results = nil
 	}

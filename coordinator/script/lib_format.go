@@ -18,6 +18,7 @@ type directive struct {
 
 func (m *vm) strFormat(L *lua.LState) int {
 	format := m.checkString(L, 1)
+	m.work(L, len(format)/bytesPerWork)
 	out := make([]byte, 0, len(format)+32)
 	arg := 1
 	for i := 0; i < len(format); i++ {
@@ -108,7 +109,9 @@ func (m *vm) convert(L *lua.LState, out []byte, d directive, arg int) []byte {
 	case 'e', 'E', 'f', 'g', 'G':
 		return d.float(out, m.checkNumber(L, arg))
 	case 'q':
-		return quote(out, m.checkString(L, arg))
+		s := m.checkString(L, arg)
+		m.reserveGrowth(L, len(out), len(s)+3*strings.Count(s, "\x00"))
+		return quote(out, s)
 	case 's':
 		s := m.checkString(L, arg)
 		if d.prec < 0 && len(s) >= 100 {
@@ -138,8 +141,8 @@ func widthBefore(d directive) int {
 
 // unsignedOf is C's cast of a double to an unsigned 64-bit integer on x86-64.
 func unsignedOf(f float64) uint64 {
-	if f >= 1<<63 && f < 1<<64 {
-		return uint64(f)
+	if f >= 1<<63 {
+		return uint64(truncate(f-(1<<63))) ^ 1<<63
 	}
 	return uint64(truncate(f))
 }
@@ -235,7 +238,7 @@ func (d directive) float(out []byte, f float64) []byte {
 		body = appendG(nil, abs, prec, d.alt)
 	}
 	text := string(body)
-	if d.alt && !strings.Contains(text, ".") && d.verb|0x20 != 'g' {
+	if d.alt && !strings.Contains(text, ".") && isFinite(f) {
 		mantissa, exponent, found := strings.Cut(text, "e")
 		text = mantissa + "."
 		if found {

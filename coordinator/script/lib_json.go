@@ -215,6 +215,7 @@ func (w *jsonWriter) text(s string) {
 		case c >= ' ' && c != 0x7f:
 			w.out = append(w.out, c)
 		default:
+			w.m.reserveGrowth(w.L, len(w.out), len(`\u0000`))
 			w.escape(c)
 		}
 	}
@@ -282,7 +283,7 @@ func (w *jsonWriter) arrayLen(t *lua.LTable) int {
 }
 
 func (w *jsonWriter) table(t *lua.LTable, depth int) {
-	w.m.work(w.L, 1)
+	w.m.work(w.L, 1+slotsOf(t))
 	if depth > w.cfg.encodeDepth || depth > maxUnpackDepth {
 		w.m.fail(w.L, 1, fmt.Sprintf("Cannot serialise, excessive nesting (%d)", depth))
 	}
@@ -296,6 +297,8 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 		if i > 1 {
 			w.out = append(w.out, ',')
 		}
+		w.m.charge(w.L, sizeElement)
+		w.m.work(w.L, 1)
 		w.value(t.RawGet(lua.LNumber(i)), depth)
 		w.limit()
 	}

@@ -35,10 +35,14 @@ func (r *rand48) next() uint32 {
 
 func (m *vm) mathLibrary() *lua.LTable {
 	functions := library{
-		"atan2":      m.mathTwo(math.Atan2),
-		"fmod":       m.mathTwo(math.Mod),
-		"mod":        m.mathTwo(math.Mod),
-		"pow":        m.mathTwo(math.Pow),
+		"atan2": m.mathTwo(luaAtan2),
+		"fmod":  m.mathTwo(luaFmod),
+		"mod":   m.mathTwo(luaFmod),
+		"pow":   m.mathTwo(luaPow),
+		"abs": func(L *lua.LState) int {
+			L.Push(numberValue(math.Abs(m.checkNumber(L, 1))))
+			return 1
+		},
 		"frexp":      m.mathFrexp,
 		"ldexp":      m.mathLdexp,
 		"max":        m.mathMax,
@@ -48,9 +52,9 @@ func (m *vm) mathLibrary() *lua.LTable {
 		"randomseed": m.mathRandomseed,
 	}
 	for name, fn := range map[string]func(float64) float64{
-		"abs": math.Abs, "acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "ceil": math.Ceil,
-		"cos": math.Cos, "cosh": math.Cosh, "exp": math.Exp, "floor": math.Floor, "log": math.Log,
-		"log10": math.Log10, "sin": math.Sin, "sinh": math.Sinh, "sqrt": math.Sqrt, "tan": math.Tan,
+		"acos": luaAcos, "asin": luaAsin, "atan": math.Atan, "ceil": math.Ceil,
+		"cos": luaCos, "cosh": luaCosh, "exp": luaExp, "floor": math.Floor, "log": luaLog,
+		"log10": luaLog10, "sin": luaSin, "sinh": luaSinh, "sqrt": luaSqrt, "tan": luaTan,
 		"tanh": math.Tanh,
 		"deg":  func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad":  func(x float64) float64 { return x * (math.Pi / 180) },
@@ -65,7 +69,11 @@ func (m *vm) mathLibrary() *lua.LTable {
 
 func (m *vm) mathOne(fn func(float64) float64) lua.LGFunction {
 	return func(L *lua.LState) int {
-		L.Push(lua.LNumber(fn(m.checkNumber(L, 1))))
+		x := m.checkNumber(L, 1)
+		if x == x { // NaN is returned as it is, with its sign.
+			x = fn(x)
+		}
+		L.Push(numberValue(x))
 		return 1
 	}
 }
@@ -142,7 +150,7 @@ func (m *vm) mathRandom(L *lua.LState) int {
 		if low > high {
 			m.argError(L, 2, "interval is empty")
 		}
-		L.Push(lua.LNumber(math.Floor(r*float64(high-low+1)) + float64(low)))
+		L.Push(lua.LNumber(math.Floor(r*float64(int32(high-low+1))) + float64(low)))
 	default:
 		m.fail(L, 1, "wrong number of arguments")
 	}

@@ -120,7 +120,7 @@ func (p *packer) integer(n int64) {
 
 // table writes an array if the keys are exactly 1 to n, else a map.
 func (p *packer) table(t *lua.LTable, depth int) {
-	p.m.work(p.L, 1)
+	p.m.work(p.L, 1+slotsOf(t))
 	n, top, array := 0, 0, true
 	t.ForEach(func(k, _ lua.LValue) {
 		n++
@@ -147,7 +147,7 @@ func (p *packer) table(t *lua.LTable, depth int) {
 
 // header writes the size of an array or a map.
 func (p *packer) header(n int, fix, wide byte) {
-	p.m.reserveGrowth(p.L, len(p.out), n)
+	p.m.reserveGrowth(p.L, len(p.out), 9*n) // Each element may be a double of 9 bytes.
 	switch {
 	case n <= 15:
 		p.out = append(p.out, fix|byte(n))

@@ -87,25 +87,32 @@ func (m *vm) baseLoad(L *lua.LState) int {
 		if s == "" {
 			break
 		}
-		m.reserve(L, len(text)+len(s))
+		m.reserveGrowth(L, len(text), len(s))
 		text = append(text, s...)
 	}
 	return m.loadText(L, string(text), name)
 }
 
-// compileCost is how many bytes compiling takes for one byte of text.
-const compileCost = 100
+// compileCost is how many bytes compiling takes for one byte of text, and maxCompileCost the most for any text.
+const (
+	compileCost    = 100
+	maxCompileCost = 200 * maxTokens
+)
 
 func (m *vm) loadText(L *lua.LState, text, name string) int {
-	m.charge(L, len(text)*compileCost)
+	if err := m.req.mayCompile(len(text)); err != nil {
+		m.end(err)
+		m.stop(L)
+	}
+	m.charge(L, min(len(text)*compileCost, maxCompileCost))
 	m.work(L, len(text))
-	proto, _, err := compileChunk(text, displayName(name), anyChunk)
+	c, err := compileChunk(text, strings.Clone(displayName(name)), anyChunk)
 	if err != nil {
 		L.Push(lua.LNil)
 		L.Push(lua.LString(err.Error()))
 		return 2
 	}
-	L.Push(m.function(proto))
+	L.Push(m.function(c.proto))
 	return 1
 }
 
@@ -113,7 +120,7 @@ func (m *vm) loadText(L *lua.LState, text, name string) int {
 func displayName(name string) string {
 	const room = 60
 	if name != "" && (name[0] == '=' || name[0] == '@') {
-		return name[1:]
+		return name[1:min(len(name), room)]
 	}
 	line, _, more := strings.Cut(name, "\n")
 	const frame = len(`[string "..."]`) + 1

@@ -14,6 +14,9 @@ const (
 
 	logWarning = 3 // the highest log level
 	replAll    = 3 // both replication targets
+
+	// maxLogMessage is the length at which redis.log cuts a message, as Redis does.
+	maxLogMessage = 1023
 )
 
 func (m *vm) redisLibrary() *lua.LTable {
@@ -73,6 +76,7 @@ func (m *vm) redisSha1hex(L *lua.LState) int {
 		m.refuse(L, "wrong number of arguments")
 	}
 	s, _ := toText(L.Get(1))
+	m.work(L, len(s)/bytesPerWork)
 	L.Push(lua.LString(shaOf(bytesOf(s))))
 	return 1
 }
@@ -98,11 +102,10 @@ func (m *vm) redisLog(L *lua.LState) int {
 			if i > 2 {
 				text = append(text, ' ')
 			}
-			m.reserve(L, len(text)+len(s))
-			text = append(text, s...)
+			text = append(text, s[:min(len(s), max(maxLogMessage-len(text), 0))]...)
 		}
 	}
-	m.engine.opts.Log(level, string(text))
+	m.engine.opts.Log(level, string(text[:min(len(text), maxLogMessage)]))
 	return 0
 }
 

@@ -37,8 +37,8 @@ func relative(pos, length int) int {
 
 func (m *vm) strByte(L *lua.LState) int {
 	s := m.checkString(L, 1)
-	from := relative(m.optInt(L, 2, 1), len(s))
-	to := min(relative(m.optInt(L, 3, from), len(s)), len(s))
+	from := relative(m.optPosition(L, 2, 1), len(s))
+	to := min(relative(m.optPosition(L, 3, from), len(s)), len(s))
 	from = max(from, 1)
 	if from > to {
 		return 0
@@ -126,8 +126,8 @@ func (m *vm) strReverse(L *lua.LState) int {
 
 func (m *vm) strSub(L *lua.LState) int {
 	s := m.checkString(L, 1)
-	from := max(relative(m.checkInt(L, 2), len(s)), 1)
-	to := min(relative(m.optInt(L, 3, -1), len(s)), len(s))
+	from := max(relative(m.checkPosition(L, 2), len(s)), 1)
+	to := min(relative(m.optPosition(L, 3, -1), len(s)), len(s))
 	if from > to {
 		L.Push(lua.LString(""))
 		return 1
@@ -139,9 +139,9 @@ func (m *vm) strSub(L *lua.LState) int {
 // strSearch is string.find and string.match.
 func (m *vm) strSearch(L *lua.LState, find bool) int {
 	s, pat := m.checkString(L, 1), m.checkString(L, 2)
-	at := min(max(relative(m.optInt(L, 3, 1), len(s))-1, 0), len(s))
-	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(pat, "^$*+?.([%-")) {
-		m.work(L, len(s)>>10)
+	at := min(max(relative(m.optPosition(L, 3, 1), len(s))-1, 0), len(s))
+	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(cString(pat), "^$*+?.([%-")) {
+		m.work(L, (len(s)-at)>>10)
 		i := strings.Index(s[at:], pat)
 		if i < 0 {
 			L.Push(lua.LNil)
@@ -151,6 +151,7 @@ func (m *vm) strSearch(L *lua.LState, find bool) int {
 		L.Push(lua.LNumber(at + i + len(pat)))
 		return 2
 	}
+	pat = cString(pat) // In Lua 5.1 a zero byte ends a pattern.
 	ms := &matcher{m: m, L: L, src: s, pat: pat}
 	anchored := strings.HasPrefix(pat, "^")
 	if anchored {
@@ -175,9 +176,9 @@ func (m *vm) strSearch(L *lua.LState, find bool) int {
 }
 
 func (m *vm) strGmatch(L *lua.LState) int {
-	s, pat := m.checkString(L, 1), m.checkString(L, 2)
+	s, pat := m.checkString(L, 1), cString(m.checkString(L, 2))
 	at := 0
-	L.Push(L.NewFunction(func(L *lua.LState) int {
+	iterator := L.NewFunction(func(L *lua.LState) int {
 		ms := &matcher{m: m, L: L, src: s, pat: pat}
 		for ; at <= len(s); at++ {
 			ms.level = 0
@@ -191,12 +192,15 @@ func (m *vm) strGmatch(L *lua.LState) int {
 			}
 		}
 		return 0
-	}))
+	})
+	// The upvalues make the two strings visible to the count of live memory.
+	iterator.Upvalues = []*lua.Upvalue{closed(lua.LString(s)), closed(L.Get(2))}
+	L.Push(iterator)
 	return 1
 }
 
 func (m *vm) strGsub(L *lua.LState) int {
-	s, pat := m.checkString(L, 1), m.checkString(L, 2)
+	s, pat := m.checkString(L, 1), cString(m.checkString(L, 2))
 	repl := L.Get(3)
 	switch repl.(type) {
 	case lua.LString, lua.LNumber, *lua.LFunction, *lua.LTable:
@@ -222,6 +226,7 @@ func (m *vm) strGsub(L *lua.LState) int {
 		case end > at:
 			at = end
 		case at < len(s):
+			ms.step()
 			out = append(out, s[at])
 			at++
 		default:
@@ -232,6 +237,7 @@ func (m *vm) strGsub(L *lua.LState) int {
 		}
 	}
 	if at < len(s) {
+		m.reserveGrowth(L, len(out), len(s)-at)
 		out = append(out, s[at:]...)
 	}
 	m.reserve(L, len(out))

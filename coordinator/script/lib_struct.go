@@ -31,6 +31,7 @@ type layout struct {
 
 func (m *vm) layout(L *lua.LState) *layout {
 	text := m.checkString(L, 1)
+	m.work(L, len(text))
 	if i := bytes.IndexByte(bytesOf(text), 0); i >= 0 {
 		text = text[:i]
 	}
@@ -200,7 +201,7 @@ func (f *layout) getInt(b []byte, signed bool) float64 {
 func (m *vm) structUnpack(L *lua.LState) int {
 	f := m.layout(L)
 	data := bytesOf(m.checkString(L, 2))
-	pos := m.optInt(L, 3, 1) - 1
+	pos := m.optPosition(L, 3, 1) - 1
 	if pos < 0 {
 		m.argError(L, 3, "offset must be 1 or greater")
 	}
@@ -231,12 +232,14 @@ func (m *vm) structUnpack(L *lua.LState) int {
 				out, size = m.takeSize(L, out)
 				room(size)
 			}
+			m.reserve(L, size)
 			out = append(out, lua.LString(data[pos:pos+size]))
 		case 's':
 			n := bytes.IndexByte(data[pos:], 0)
 			if n < 0 {
 				m.fail(L, 1, "unfinished string in data")
 			}
+			m.reserve(L, n)
 			out = append(out, lua.LString(data[pos:pos+n]))
 			size = n + 1
 		default:

@@ -44,7 +44,7 @@ func (m *vm) tabConcat(L *lua.LState) int {
 		}
 	}
 	m.reserve(L, size)
-	m.work(L, size>>6)
+	m.work(L, max(last-i, 0)>>2)
 	out := make([]byte, 0, size)
 	for k := i; k <= last; k++ {
 		out = appendText(out, t.RawGet(lua.LNumber(k)))
@@ -58,7 +58,7 @@ func (m *vm) tabConcat(L *lua.LState) int {
 
 func (m *vm) tabForeach(L *lua.LState) int {
 	t, fn := m.reading(m.checkTable(L, 1)), m.checkFunction(L, 2)
-	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
+	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = nextEntry(t, k) {
 		if r := m.invoke(L, fn, k, v); r != lua.LNil {
 			L.Push(r)
 			return 1
@@ -116,8 +116,9 @@ func (m *vm) tabInsert(L *lua.LState) int {
 			t.Insert(pos, L.Get(3))
 			return 0
 		}
-		for i := end; i > pos && i > 0; i-- { // a position below 1 moves all up
-			t.RawSetInt(i, t.RawGetInt(i-1))
+		for i := end; i > pos; i-- { // a position below 1 moves all up, also the keys below 1
+			m.work(L, 1)
+			t.RawSetInt(i, t.RawGet(lua.LNumber(i-1)))
 		}
 		t.RawSet(lua.LNumber(pos), L.Get(3))
 	default:

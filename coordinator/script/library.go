@@ -2,7 +2,7 @@ package script
 
 import (
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/reply"
 	quoted "github.com/troupedb/troupe/shard/words"
@@ -14,7 +14,7 @@ type Library struct {
 	Code      string     // with its first line
 	Functions []Function // in the order of their registration
 
-	compile func() (*compiled, error)
+	code atomic.Pointer[compiled] // nil until it is first needed
 }
 
 // Function is what a library says of one of its functions.
@@ -31,11 +31,19 @@ type Function struct {
 // compiled when one of them is first called.
 func NewLibrary(name, code string, functions []Function) *Library {
 	l := &Library{Name: name, Code: code, Functions: functions}
-	l.compile = sync.OnceValues(func() (*compiled, error) { return compileLibrary(code, libraryChunk) })
 	for i := range functions {
 		functions[i].library, functions[i].index = l, i
 	}
 	return l
+}
+
+// compile compiles the library and keeps the result. The error is a reply.Error.
+func (l *Library) compile() (*compiled, error) {
+	code, err := compileLibrary(l.Code, libraryChunk)
+	if err == nil && !l.code.CompareAndSwap(nil, code) {
+		code = l.code.Load()
+	}
+	return code, err
 }
 
 // loadSteps is how many instructions the code of a library may take to register its functions. Redis allows half a
@@ -79,11 +87,11 @@ func (e *Engine) ReadLibrary(code string) (*Library, error) {
 // compileLibrary compiles the code behind the first line. The error is a reply.Error.
 func compileLibrary(code string, kind chunkKind) (*compiled, error) {
 	first, _, _ := strings.Cut(code, "\n")
-	proto, names, err := compileChunk(code[len(first):], libraryName, kind)
+	c, err := compileChunk(code[len(first):], libraryName, kind)
 	if err != nil {
 		return nil, reply.Error("ERR Error compiling function: " + oneLine(err.Error()))
 	}
-	return &compiled{proto: proto, names: names}, nil
+	return c, nil
 }
 
 // LibraryName reads the first line of a library, such as "#!lua name=queue". The error is a reply.Error.

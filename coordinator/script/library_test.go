@@ -65,7 +65,7 @@ func TestArgumentsThatAreKept(t *testing.T) {
 		"local function g() end": "if not g() then g = function() return ARGV[1] end end return g()",
 		"local g = (function(a) return function(x) a = a or x return a end end)()":                                             "return g(ARGV[1])",
 		"local function make() for i = 1, 1 do return function(x) i = i == 1 and x or i return i end end end local g = make()": "return g(ARGV[1])",
-		"local g = (function(...) return function(x) arg = arg or x return arg end end)()":                                     "return g(ARGV[1])",
+		"local g = (function(...) return function(x) arg = arg.n and x or arg return arg end end)()":                           "return g(ARGV[1])",
 	} {
 		e := New(Options{})
 		l, err := e.ReadLibrary(libraryOf(locals, body))

@@ -6,6 +6,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/troupedb/troupe/coordinator/script/codegen"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -13,6 +14,12 @@ const (
 	// checkEvery is how many Lua instructions pass between two looks at the
 	// kill flag and the budgets: some 20 µs.
 	checkEvery = 1024
+	// One instruction can scan a whole string or table, so the checks come more often when a run holds much data:
+	// after scanBytes divided by that amount of instructions, but at least minCheckEvery.
+	scanBytes     = 64 << 20
+	minCheckEvery = 8
+	// bytesPerWork is how many allocated or scanned bytes count as one instruction.
+	bytesPerWork = 64
 	// bytesPerStep is what an instruction may allocate unseen, mostly: a table
 	// that gets its first field takes 2 KB in three instructions.
 	bytesPerStep = 256
@@ -27,7 +34,10 @@ const (
 	sizeElement  = 16
 	sizeField    = 120
 	sizeFunction = 112
+	sizeUpvalue  = 64
 	sizeThread   = 32 << 10
+	// minElementValue is the least that a value in an array counts in addition to its slot.
+	minElementValue = 20
 )
 
 // meter bounds a run's time and memory. The interpreter asks it at each
@@ -39,6 +49,9 @@ type meter struct {
 	max     uint64 // steps allowed, 0 is no limit
 	charged int    // bytes allocated since live memory was counted
 	live    int    // bytes live when last counted
+	built   int    // the part of charged that is known, not estimated from the steps
+	input   int    // bytes of the code, the keys and the arguments
+	stride  int    // instructions between the last check and the next
 	ended   error  // why the run ends; the script cannot catch it
 }
 
@@ -59,7 +72,7 @@ var closedChannel = func() chan struct{} {
 
 func (b *meter) reset(max uint64) {
 	b.steps, b.next, b.max = 0, 1, max
-	b.charged, b.live, b.ended = 0, 0, nil
+	b.charged, b.live, b.built, b.ended = 0, 0, 0, nil
 }
 
 // Done is called at every instruction; a closed channel ends the script.
@@ -75,23 +88,33 @@ func (b *meter) look() <-chan struct{} {
 	switch {
 	case b.ended != nil:
 	case b.steps == 1:
-		b.next = checkEvery
+		b.schedule()
 		b.vm.L.Panic = b.vm.panic // PCall has set one that is not ours
 	default:
-		b.next = b.steps + checkEvery
+		executed := b.stride
+		b.schedule()
 		switch kill := b.vm.req.Kill; {
 		case kill != nil && kill.Load():
 			b.end(errKilled)
-		case b.max != 0 && b.steps > b.max:
+		case b.max != 0 && b.steps > b.max, b.vm.req.overdue():
 			b.end(b.vm.req.overrun())
 		default:
-			b.charge(checkEvery * bytesPerStep)
+			b.charge(executed * bytesPerStep)
 		}
 	}
 	if b.ended == nil {
 		return nil
 	}
 	return closedChannel
+}
+
+// schedule sets the step of the next check.
+func (b *meter) schedule() {
+	b.stride = checkEvery
+	if held := b.input + b.live + b.built; held > scanBytes/checkEvery {
+		b.stride = max(scanBytes/held, minCheckEvery)
+	}
+	b.next = b.steps + uint64(b.stride)
 }
 
 // end makes every further instruction fail.
@@ -111,7 +134,7 @@ func (b *meter) charge(n int) bool {
 		return b.ended == nil
 	}
 	b.live = b.vm.countLive(limit)
-	b.charged = 0
+	b.charged, b.built = 0, 0
 	if b.live > limit || n > limit-b.live {
 		b.end(errMemory)
 	}
@@ -133,8 +156,11 @@ func (b *meter) Value(any) any { return nil }
 var _ context.Context = (*meter)(nil)
 
 // charge counts memory that a library function is about to take, and raises an
-// error when it is too much.
+// error when it is too much. The memory also counts as work, so that a script
+// leaves its event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
+	m.built += n
+	m.work(L, n/bytesPerWork)
 	if !m.meter.charge(n) {
 		m.stop(L)
 	}
@@ -179,7 +205,7 @@ func (m *vm) countLive(limit int) int {
 	c.stack(m.L)
 	for th, co := range m.threads {
 		c.add(co.fn)
-		c.stack(th)
+		c.add(th)
 	}
 	for len(c.queue) > 0 && c.total <= limit {
 		v := c.queue[len(c.queue)-1]
@@ -216,35 +242,52 @@ func (c *census) open(v lua.LValue) {
 	case *lua.LTable:
 		c.table(v)
 	case *lua.LFunction:
-		c.total += sizeFunction + sizeElement*len(v.Upvalues)
+		c.total += sizeFunction + sizeUpvalue*len(v.Upvalues)
+		c.code(v.Proto)
 		for _, u := range v.Upvalues {
 			if u != nil {
 				c.add(u.Value())
 			}
 		}
 	case *lua.LState:
-		c.total += sizeThread
+		c.total += sizeThread + sizeElement*stackSlots(v)
 		c.stack(v)
 	case *lua.LUserData:
 		c.total += sizeTable
 	}
 }
 
+// code adds a prototype that loadstring has made. The script's own code is counted by the cache.
+func (c *census) code(p *lua.FunctionProto) {
+	if _, ok := c.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(c.m.chunk) {
+		return
+	}
+	c.total += codegen.Size(p) + len(p.SourceName)
+	var mark func(*lua.FunctionProto)
+	mark = func(p *lua.FunctionProto) {
+		c.seen[p] = struct{}{}
+		for _, inner := range p.FunctionPrototypes {
+			mark(inner)
+		}
+	}
+	mark(p)
+}
+
+// table adds a table, including the slots and keys of deleted elements, which it never releases.
 func (c *census) table(t *lua.LTable) {
-	array := t.MaxN()
-	c.total += sizeTable + sizeElement*array + sizeField*c.m.stale(t)
+	array, keys := *arrayOf(t), hashKeysOf(t)
+	c.total += sizeTable + sizeElement*cap(array) + sizeField*len(keys)
 	c.add(t.Metatable)
-	for i := 1; i <= array && c.total <= c.limit; i++ {
-		c.add(t.RawGetInt(i))
+	for _, v := range array {
+		if v != lua.LNil {
+			before := c.total
+			c.add(v)
+			c.total = max(c.total, before+minElementValue)
+		}
 	}
-	last := lua.LNil
-	if array > 0 {
-		last = lua.LNumber(array)
-	}
-	for k, v := t.Next(last); k != lua.LNil && c.total <= c.limit; k, v = t.Next(k) {
-		c.total += sizeField
+	for k := range keys {
 		c.add(k)
-		c.add(v)
+		c.add(t.RawGetH(k))
 	}
 }
 

@@ -65,3 +65,13 @@ func (a *analysis) nameCall(e *ast.FuncCallExpr) {
 	a.found.add(e.Line(), 'c', "", "method '"+e.Method+"'")
 	a.found.add(e.Line(), 'i', e.Method, a.describe(e.Receiver))
 }
+
+// size estimates the bytes that the map occupies.
+func (v varNames) size() int {
+	const table, slot = 384, 96
+	n := table
+	for k, text := range v {
+		n += slot + len(k.key) + len(text)
+	}
+	return n
+}

@@ -41,6 +41,13 @@ func (s *matcher) step() {
 	}
 }
 
+// scanned counts n bytes that one step has examined.
+func (s *matcher) scanned(n int) {
+	if n >= bytesPerWork {
+		s.m.work(s.L, n/8)
+	}
+}
+
 // patAt is the pattern's byte at p, 0 past its end.
 func (s *matcher) patAt(p int) byte {
 	if p < len(s.pat) {
@@ -58,7 +65,9 @@ func (s *matcher) itemEnd(p int) int {
 		}
 		return p + 2
 	case '[':
-		return s.setEnd(p + 1)
+		end := s.setEnd(p + 1)
+		s.scanned(end - p)
+		return end
 	}
 	return p + 1
 }
@@ -119,6 +128,7 @@ func inClass(c, class byte) bool {
 
 // inSet tells whether c is in the set pat[p:end], brackets included.
 func (s *matcher) inSet(c byte, p, end int) bool {
+	s.scanned(end - p)
 	in := true
 	p++
 	if s.pat[p] == '^' {
@@ -165,6 +175,7 @@ func (s *matcher) single(i, p, end int) bool {
 
 // match matches pat[p:] at src[i:] and returns the end of the match, or -1.
 func (s *matcher) match(i, p int) int {
+	s.step()
 	s.depth++
 	if s.depth > maxMatchDepth {
 		s.fail("pattern too complex")
@@ -340,6 +351,7 @@ func (s *matcher) again(i int, digit byte) int {
 		s.fail("invalid capture index")
 	}
 	c := s.capture[l]
+	s.scanned(c.size / 8)
 	if c.size < 0 || len(s.src)-i < c.size || s.src[c.at:c.at+c.size] != s.src[i:i+c.size] {
 		return -1
 	}
@@ -378,9 +390,13 @@ func (s *matcher) captures(from, to int, whole bool) []lua.LValue {
 	return out
 }
 
-// slice copies a part of a string when sharing would keep much else in memory.
+// maxSharedString is the length of the longest string whose parts share its memory.
+const maxSharedString = 128
+
+// slice returns a part of a string. It copies a part of a long string, because a chain of ever shorter slices would
+// otherwise keep the whole string alive without being counted.
 func (m *vm) slice(L *lua.LState, s string, from, to int) lua.LString {
-	if to-from >= len(s)/2 {
+	if len(s) <= maxSharedString || to-from == len(s) {
 		return lua.LString(s[from:to])
 	}
 	m.reserve(L, to-from)

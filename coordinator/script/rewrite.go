@@ -1,8 +1,7 @@
 package script
 
 import (
-	"strings"
-
+	"github.com/troupedb/troupe/coordinator/script/codegen"
 	"github.com/yuin/gopher-lua/ast"
 )
 
@@ -18,6 +17,11 @@ const (
 	helperStop   = hidden + "stop"   // a statement of a script that is debugged
 	hiddenTable  = hidden + "table"  // the table of such an assignment
 	hiddenSpare  = hidden + "spare"
+
+	helperMod       = hidden + "mod"       // a % b
+	helperPow       = hidden + "pow"       // a ^ b
+	helperLength    = hidden + "length"    // #a, where a may have a metatable
+	helperAllocated = hidden + "allocated" // a new table or closure that may be large
 )
 
 // maxConcat is how many operands one call of the helper takes: they all need a
@@ -30,8 +34,34 @@ type rewriter struct {
 	stops   int  // calls of helperStop so far
 }
 
-// rewriteChunk returns a chunk whose first function is the one of stmts.
-func rewriteChunk(stmts []ast.Stmt, text, name string, kind chunkKind) (chunk []ast.Stmt, names varNames, err error) {
+// newRewriter returns the rewriter of one chunk. isLocalFunction is the result of syntax.Check.
+func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter {
+	return &rewriter{replies: kind == scriptChunk, analysis: analysis{
+		kind:       kind,
+		chunk:      name,
+		scopes:     scopes{innermost: make(map[string]*binding)},
+		uses:       make(map[*ast.IdentExpr]*binding),
+		decls:      make(map[any][]*binding),
+		plain:      make(map[*ast.LocalAssignStmt]bool),
+		outer:      make(map[*ast.IdentExpr]bool),
+		found:      make(varNames),
+		visible:    make(map[ast.Stmt][]variable),
+		sequential: make(map[*ast.AttrGetExpr]bool),
+		isLocal:    isLocalFunction,
+		metatables: kind == anyChunk,
+	}}
+}
+
+// runtime returns what the code generator needs to know beside the rewritten chunk.
+func (w *rewriter) runtime() *codegen.Runtime {
+	return &codegen.Runtime{
+		HelperPrefix: hidden, Mod: helperMod, Pow: helperPow, Allocated: helperAllocated, ParseNumber: literalValue,
+		Assigned: func(loop *ast.NumberForStmt) bool { return w.decls[loop][0].assigned },
+	}
+}
+
+// rewriteChunk returns the main function of a chunk.
+func (w *rewriter) rewriteChunk(stmts []ast.Stmt, lastLine int) (main *ast.FunctionExpr, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			se, ok := r.(syntaxError)
@@ -41,29 +71,12 @@ func rewriteChunk(stmts []ast.Stmt, text, name string, kind chunkKind) (chunk []
 			err = se
 		}
 	}()
-	w := &rewriter{replies: kind == scriptChunk, analysis: analysis{
-		kind:    kind,
-		chunk:   name,
-		uses:    make(map[*ast.IdentExpr]*binding),
-		decls:   make(map[any][]*binding),
-		plain:   make(map[*ast.LocalAssignStmt]bool),
-		outer:   make(map[*ast.IdentExpr]bool),
-		found:   make(varNames),
-		visible: make(map[ast.Stmt][]variable),
-		isLocal: localFunctions(text),
-	}}
 	w.block(stmts)
 	body := w.stmts(stmts)
-	last := 1 + strings.Count(text, "\n")
-	main := &ast.FunctionExpr{ParList: &ast.ParList{HasVargs: w.varargs}, Stmts: body}
+	main = &ast.FunctionExpr{ParList: &ast.ParList{HasVargs: w.varargs}, Stmts: body}
 	main.SetLine(1)
-	main.SetLastLine(last)
-	helpers := &ast.LocalAssignStmt{Names: helperNames()}
-	helpers.SetLine(1)
-	ret := &ast.ReturnStmt{Exprs: []ast.Expr{main}}
-	ret.SetLine(1)
-	ret.SetLastLine(last)
-	return []ast.Stmt{helpers, ret}, w.found, nil
+	main.SetLastLine(lastLine)
+	return main, nil
 }
 
 func ident(name string, line int) *ast.IdentExpr {
@@ -218,7 +231,13 @@ func (w *rewriter) definition(s *ast.FuncDefStmt) ast.Stmt {
 func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
 	replies := w.replies
 	w.replies = false
-	f.Stmts = append(boxes(params, w.decls[f], f.Line()), w.stmts(f.Stmts)...)
+	var prologue []ast.Stmt
+	if decls := w.decls[f]; f.ParList.HasVargs && decls[len(params)].used {
+		params = append(params[:len(params):len(params)], "arg")
+		prologue = append(prologue, &ast.FuncCallStmt{Expr: call(helperAllocated, f.Line(), ident("arg", f.Line()))})
+		prologue[0].SetLine(f.Line())
+	}
+	f.Stmts = append(append(prologue, boxes(params, w.decls[f], f.Line())...), w.stmts(f.Stmts)...)
 	w.replies = replies
 }
 

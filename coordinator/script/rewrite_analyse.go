@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
 )
@@ -10,6 +11,9 @@ import (
 // recurse. Lua itself allows 200 levels, but chains of operators of any length.
 const maxSyntaxDepth = 4000
 
+// reachSetmetatable has the globals through which a chunk can set a metatable.
+var reachSetmetatable = []string{"setmetatable", "_G", "load", "loadstring"}
+
 // analysis finds out, before anything is rewritten, which name means what.
 type analysis struct {
 	kind chunkKind
@@ -17,7 +21,7 @@ type analysis struct {
 	chunk   string
 	uses    map[*ast.IdentExpr]*binding
 	decls   map[any][]*binding // by *ast statement or *ast.FunctionExpr
-	isLocal []bool             // see localFunctions
+	isLocal []bool             // see syntax.Check
 	order   int                // local statements met so far
 	plain   map[*ast.LocalAssignStmt]bool
 	depth   int
@@ -25,6 +29,12 @@ type analysis struct {
 	outer   map[*ast.IdentExpr]bool // the name is an upvalue there
 	found   varNames
 	visible map[ast.Stmt][]variable // the locals before each statement, if the chunk is debugged
+
+	// sequential has the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
+	// declared outside the loop. Unless either variable is assigned, the table grows by one slot at a time.
+	sequential map[*ast.AttrGetExpr]bool
+	// metatables is set if tables may have metatables, because the chunk can reach setmetatable.
+	metatables bool
 }
 
 func (a *analysis) enter(n ast.PositionHolder) {
@@ -130,10 +140,26 @@ func (a *analysis) numberFor(s *ast.NumberForStmt) {
 	a.expr(s.Step)
 	mark := a.mark()
 	b := a.declare(s.Name)
-	b.loop = smallLiteral(s.Init) && s.Step == nil
 	a.decls[s] = append(a.decls[s], b)
 	a.block(s.Stmts)
 	a.release(mark)
+	if !smallLiteral(s.Init) || s.Step != nil {
+		return
+	}
+	for _, inner := range s.Stmts {
+		if set, ok := inner.(*ast.AssignStmt); ok {
+			if get, ok := set.Lhs[0].(*ast.AttrGetExpr); ok && a.bindingOf(get.Key) == b {
+				table := a.bindingOf(get.Object)
+				a.sequential[get] = table != nil && table.index < b.index
+			}
+		}
+	}
+}
+
+// bindingOf returns the local variable that e names, or nil.
+func (a *analysis) bindingOf(e ast.Expr) *binding {
+	id, _ := e.(*ast.IdentExpr)
+	return a.uses[id]
 }
 
 func (a *analysis) funcDef(s *ast.FuncDefStmt) {
@@ -156,8 +182,8 @@ func (a *analysis) function(f *ast.FunctionExpr, method bool) {
 	for _, name := range f.ParList.Names {
 		a.decls[f] = append(a.decls[f], a.declare(name))
 	}
-	if f.ParList.HasVargs && a.fn > 0 {
-		a.declare("arg")
+	if f.ParList.HasVargs {
+		a.decls[f] = append(a.decls[f], a.declare("arg"))
 	}
 	a.block(f.Stmts)
 	a.release(mark)
@@ -178,9 +204,12 @@ func (a *analysis) expr(e ast.Expr) {
 	defer func() { a.depth-- }()
 	switch e := e.(type) {
 	case *ast.IdentExpr:
-		b := a.find(e.Value)
-		a.uses[e] = b
-		if b != nil && b.fn != a.fn {
+		b := a.innermost[e.Value]
+		if b == nil {
+			a.metatables = a.metatables || slices.Contains(reachSetmetatable, e.Value)
+			return
+		}
+		if a.uses[e], b.used = b, true; b.fn != a.fn {
 			b.captured = true
 			a.outer[e] = true
 		}

@@ -21,13 +21,17 @@ var directNames = [...]string{
 
 const nameCall = "redis.call"
 
-// helperNames are all upvalues that a script's main function can have.
-func helperNames() []string {
-	names := []string{helperConcat, helperNumber, helperKey, helperDo, helperReply, helperStop}
-	for _, name := range directNames {
-		names = append(names, hidden+name)
+// singleResult has those of directNames that are often called at the end of a table constructor and always return
+// exactly one value.
+var singleResult = []string{nameCall, "redis.pcall", "tonumber", "tostring", "math.floor", "math.ceil", "cjson.encode"}
+
+// returnsOneValue reports whether e, rewritten, is a call of a function in singleResult.
+func returnsOneValue(e ast.Expr) bool {
+	if c, ok := e.(*ast.FuncCallExpr); ok {
+		id, ok := c.Func.(*ast.IdentExpr)
+		return ok && id.Value[:1] == hidden && slices.Contains(singleResult, id.Value[1:])
 	}
-	return names
+	return false
 }
 
 // direct returns the upvalue that stands for a global or a field of one, or e. It also stands

@@ -20,8 +20,6 @@ func (w *rewriter) value(e ast.Expr) ast.Expr {
 			return cell(e)
 		}
 		return w.direct(e)
-	case *ast.NumberExpr:
-		e.Value = decimal(e.Value)
 	case *ast.AttrGetExpr:
 		if d := w.direct(e); d != e {
 			return d
@@ -40,8 +38,13 @@ func (w *rewriter) value(e ast.Expr) ast.Expr {
 		w.body(e, e.ParList.Names)
 	case *ast.StringConcatOpExpr:
 		return w.concat(e)
+	case *ast.UnaryLenOpExpr:
+		if e.Expr = w.value(e.Expr); w.metatables { // gopher-lua would call __len, which Lua 5.1 ignores for tables.
+			return call(helperLength, e.Line(), single(e.Expr))
+		}
 	default:
 		w.operands(e)
+		return fold(e)
 	}
 	return e
 }
@@ -58,17 +61,7 @@ func (w *rewriter) operands(e ast.Expr) {
 		e.Expr = w.value(e.Expr)
 	case *ast.UnaryNotOpExpr:
 		e.Expr = w.value(e.Expr)
-	case *ast.UnaryLenOpExpr:
-		e.Expr = w.value(e.Expr)
 	}
-}
-
-// decimal keeps the compiler from reading leading zeros as an octal number.
-func decimal(literal string) string {
-	for len(literal) > 1 && literal[0] == '0' && '0' <= literal[1] && literal[1] <= '9' {
-		literal = literal[1:]
-	}
-	return literal
 }
 
 // concat turns a..b..c into a call, so that the result is counted and numbers
@@ -108,10 +101,12 @@ func (w *rewriter) table(t *ast.TableExpr) {
 		if f.Key != nil {
 			f.Key = w.value(f.Key)
 			if computed(f.Key) {
-				f.Key = call(helperKey, f.Key.Line(), nothing(f.Key), f.Key)
+				f.Key = call(helperKey, f.Key.Line(), nothing(f.Key), single(f.Key))
 			}
 		}
-		f.Value = w.value(f.Value)
+		if f.Value = w.value(f.Value); returnsOneValue(f.Value) {
+			single(f.Value) // A constructor of known size needs no call of helperAllocated.
+		}
 	}
 }
 
@@ -136,9 +131,11 @@ func (w *rewriter) grows(target *ast.AttrGetExpr) bool {
 	if !computed(target.Key) {
 		return false
 	}
-	if id, ok := target.Key.(*ast.IdentExpr); ok {
-		b := w.uses[id]
-		return b == nil || !b.loop || b.assigned
+	if w.metatables { // __newindex may redirect the assignment to another table.
+		return true
+	}
+	if w.sequential[target] {
+		return w.bindingOf(target.Key).assigned || w.bindingOf(target.Object).assigned
 	}
 	return !isAppend(target)
 }
@@ -183,11 +180,11 @@ func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 		return s
 	}
 	if obj, ok := get.Object.(*ast.IdentExpr); ok {
-		get.Key = call(helperKey, get.Line(), ident(obj.Value, get.Line()), get.Key)
+		get.Key = call(helperKey, get.Line(), ident(obj.Value, get.Line()), single(get.Key))
 		return s
 	}
 	first := hoist(get)
-	get.Key = call(helperKey, get.Line(), ident(hiddenTable, get.Line()), get.Key)
+	get.Key = call(helperKey, get.Line(), ident(hiddenTable, get.Line()), single(get.Key))
 	return block(s, first, s)
 }
 
@@ -214,9 +211,6 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 			continue
 		}
 		table, key := hiddenTable+strconv.Itoa(i), "\x01index"+strconv.Itoa(i)
-		if guarded[i] {
-			get.Key = call(helperKey, line, nothing(get), get.Key)
-		}
 		target := &ast.LocalAssignStmt{
 			Names: []string{table, key},
 			Exprs: []ast.Expr{single(get.Object), single(get.Key)},
@@ -224,6 +218,9 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 		target.SetLine(line)
 		stmts = append(stmts, target)
 		get.Object, get.Key = ident(table, line), ident(key, line)
+		if guarded[i] {
+			get.Key = call(helperKey, line, ident(table, line), get.Key)
+		}
 	}
 	stmts = append(stmts, values)
 	for i := len(s.Lhs) - 1; i >= 0; i-- {
@@ -246,7 +243,7 @@ func block(at ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
 // hoist moves the table of an assignment into a local, to evaluate it once.
 func hoist(get *ast.AttrGetExpr) ast.Stmt {
 	local := &ast.LocalAssignStmt{
-		Names: []string{hiddenTable, hiddenSpare},
+		Names: []string{hiddenTable},
 		Exprs: []ast.Expr{single(get.Object)},
 	}
 	local.SetLine(get.Line())

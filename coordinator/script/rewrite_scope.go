@@ -1,18 +1,15 @@
 package script
 
-import (
-	"strings"
-
-	"github.com/yuin/gopher-lua/ast"
-	"github.com/yuin/gopher-lua/parse"
-)
+import "github.com/yuin/gopher-lua/ast"
 
 // binding is one local variable of a script.
 type binding struct {
 	fn       int // nesting depth of the function that declares it
 	captured bool
 	assigned bool
-	loop     bool   // counts up by one from a small number
+	used     bool
+	index    int // in scopes.bindings
+	shadowed *binding
 	alias    string // of directNames that it begins as, "" if of none
 }
 
@@ -23,58 +20,34 @@ func (b *binding) boxed() bool { return b != nil && b.captured && b.assigned }
 
 // scopes resolves names as the rewriter descends.
 type scopes struct {
-	names    []string
-	bindings []*binding
-	fn       int
+	names     []string
+	bindings  []*binding
+	innermost map[string]*binding
+	fn        int
 }
 
 func (s *scopes) declare(name string) *binding {
-	b := &binding{fn: s.fn}
+	b := &binding{fn: s.fn, index: len(s.bindings), shadowed: s.innermost[name]}
+	s.innermost[name] = b
 	s.names = append(s.names, name)
 	s.bindings = append(s.bindings, b)
 	return b
 }
 
-func (s *scopes) find(name string) *binding {
-	for i := len(s.names) - 1; i >= 0; i-- {
-		if s.names[i] == name {
-			return s.bindings[i]
-		}
-	}
-	return nil
-}
-
 func (s *scopes) mark() int { return len(s.names) }
 
 func (s *scopes) release(mark int) {
+	for i := len(s.names) - 1; i >= mark; i-- {
+		s.innermost[s.names[i]] = s.bindings[i].shadowed
+	}
 	s.names, s.bindings = s.names[:mark], s.bindings[:mark]
 }
 
-// localFunctions tells, for each "local" of the text in order, whether
-// "function" follows. The syntax tree has lost that difference, and with it
-// whether the function's own name is in scope in its body.
-func localFunctions(text string) []bool {
-	var out []bool
-	sc := parse.NewScanner(strings.NewReader(text), "")
-	lexer := &parse.Lexer{}
-	after := false
-	for {
-		tok, err := sc.Scan(lexer)
-		if err != nil || tok.Type == parse.EOF {
-			return out
-		}
-		if after {
-			out[len(out)-1] = tok.Type == parse.TFunction
-		}
-		after = tok.Type == parse.TLocal
-		if after {
-			out = append(out, false)
-		}
-	}
-}
+// maxSmallIndex is the number of slots that gopher-lua gives to every array.
+const maxSmallIndex = 32
 
 // smallLiteral tells that e is a number literal too small to make a table large.
 func smallLiteral(e ast.Expr) bool {
 	n, ok := e.(*ast.NumberExpr)
-	return ok && len(n.Value) <= 3
+	return ok && literalValue(n.Value) <= maxSmallIndex
 }

@@ -50,6 +50,30 @@ type Request struct {
 	// OutOfSteps, if not nil, is the reason of the Abort that Run returns when
 	// the script takes more than MaxSteps; else that is an error reply.
 	OutOfSteps error
+	// OnEventLoop forbids compiling a long text. Run returns the Abort of OutOfSteps instead, which must be set.
+	OnEventLoop bool
+}
+
+// Preemptor is implemented by a Caller whose script runs on an event loop.
+type Preemptor interface {
+	// Overdue reports whether the script has held the event loop for too long. The run then ends as it does when it
+	// exceeds MaxSteps. This covers instructions that take long because their operands are large.
+	Overdue() bool
+}
+
+// overdue reports whether the run must leave its event loop.
+func (r *Request) overdue() bool {
+	p, ok := r.Caller.(Preemptor)
+	return ok && p.Overdue()
+}
+
+// mayCompile returns an Abort if the request runs on an event loop and a text of this size is too long to be compiled
+// there.
+func (r *Request) mayCompile(size int) error {
+	if size > maxInlineCompile && r.OnEventLoop {
+		return r.overrun()
+	}
+	return nil
 }
 
 // overrun is why a script that takes too many steps ends.
@@ -73,7 +97,6 @@ type run struct {
 	native  int      // library functions that are calling back into Lua
 	random  rand48
 	threads map[*lua.LState]*thread
-	stales  map[*lua.LTable]int
 	args    [][]byte
 	argText []byte
 	answer  reply.Writer
@@ -83,7 +106,9 @@ type run struct {
 // out. If the Caller aborts, Run returns the Abort and appends nothing.
 func (e *Engine) Run(req *Request, out *reply.Writer) error {
 	c, err := e.resolve(req)
-	if err != nil {
+	if isAbort(err) {
+		return err
+	} else if err != nil {
 		out.Error(err.(reply.Error))
 		return nil
 	}
@@ -127,6 +152,13 @@ func (m *vm) begin(req *Request, c *compiled) {
 		max = m.engine.opts.MaxSteps
 	}
 	m.meter.reset(max)
+	m.input = c.size
+	for _, key := range req.Keys {
+		m.input += len(key)
+	}
+	for _, arg := range req.Args {
+		m.input += len(arg)
+	}
 	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
 	m.own, m.raised, m.native = false, position{}, 0
 	m.random = newRand48(req.Seed)
@@ -156,7 +188,7 @@ func (m *vm) finish() {
 	m.keys.clear(len(m.req.Keys))
 	m.argv.clear(len(m.req.Args))
 	m.req, m.names, m.ended = nil, nil, nil
-	m.threads, m.stales = nil, nil
+	m.threads = nil
 	clear(m.args)
 	if cap(m.args) > keptWords {
 		m.args = nil

@@ -38,8 +38,15 @@ func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
 }
 
 // allowed tells whether the run may write more.
-func (r *result) allowed() bool {
-	r.m.steps++
+func (r *result) allowed(v lua.LValue) bool {
+	size := 0
+	switch v := v.(type) {
+	case lua.LString:
+		size = len(v)
+	case *lua.LTable:
+		size = slotsOf(v) * sizeElement
+	}
+	r.m.steps += uint64(1 + size/bytesPerWork)
 	if r.m.steps >= r.m.next {
 		r.m.look()
 	}
@@ -48,7 +55,7 @@ func (r *result) allowed() bool {
 
 // value appends one value; false ends the conversion.
 func (r *result) value(v lua.LValue, depth int) bool {
-	if !r.allowed() {
+	if !r.allowed(v) {
 		return false
 	}
 	if depth > maxResultDepth {

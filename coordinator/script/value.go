@@ -97,11 +97,19 @@ func trimSpace(s string) string {
 	return s
 }
 
+// cString returns what a C function sees of a string: the part before its first zero byte.
+func cString(s string) string {
+	if i := strings.IndexByte(s, 0); i >= 0 {
+		return s[:i]
+	}
+	return s
+}
+
 // parseNumber reads a number as Lua's tonumber does: what C's strtod accepts,
 // with white space around it.
 func parseNumber(s string) (float64, bool) {
-	s = trimSpace(s)
-	if s == "" || strings.IndexByte(s, '_') >= 0 {
+	s = trimSpace(cString(s))
+	if s == "" || strings.IndexByte(s, '_') >= 0 && s[len(s)-1] != ')' {
 		return 0, false
 	}
 	if f, ok := parseHex(s); ok {
@@ -149,13 +157,23 @@ func parseSpecial(s string) (float64, bool) {
 	if s[0] == '-' {
 		sign = -1
 	}
-	switch strings.ToLower(body) {
-	case "inf", "infinity":
+	if strings.EqualFold(body, "inf") || strings.EqualFold(body, "infinity") {
 		return math.Inf(int(sign)), true
-	case "nan":
-		return math.Copysign(math.NaN(), sign), true
 	}
-	return 0, false
+	if len(body) < len("nan") || !strings.EqualFold(body[:len("nan")], "nan") {
+		return 0, false
+	}
+	bits := math.Float64bits(positiveNaN)
+	if rest := body[len("nan"):]; rest != "" { // C accepts a payload, as in "nan(12)".
+		payload, opened := strings.CutPrefix(rest, "(")
+		payload, closed := strings.CutSuffix(payload, ")")
+		if !opened || !closed || payload != "" && !isName(payload) {
+			return 0, false
+		}
+		n, _ := strconv.ParseUint(payload, 0, 64)
+		bits |= n & (1<<51 - 1)
+	}
+	return math.Copysign(math.Float64frombits(bits), sign), true
 }
 
 // toNumber is lua_tonumber: numbers and strings that read as one.

@@ -80,11 +80,15 @@ func newVM(e *Engine) *vm {
 
 func (m *vm) openHelpers() {
 	m.helpers = map[string]*lua.Upvalue{
-		helperConcat: closed(m.L.NewFunction(m.concat)),
-		helperNumber: closed(m.L.NewFunction(m.forNumber)),
-		helperKey:    closed(m.L.NewFunction(m.checkKey)),
-		helperDo:     closed(m.L.NewFunction(m.redisDo)),
-		helperReply:  closed(m.L.NewFunction(m.redisReply)),
+		helperConcat:    closed(m.L.NewFunction(m.concat)),
+		helperNumber:    closed(m.L.NewFunction(m.forNumber)),
+		helperKey:       closed(m.L.NewFunction(m.checkKey)),
+		helperMod:       closed(m.L.NewFunction(m.operator("mod"))),
+		helperPow:       closed(m.L.NewFunction(m.operator("pow"))),
+		helperLength:    closed(m.L.NewFunction(m.length)),
+		helperAllocated: closed(m.L.NewFunction(m.allocated)),
+		helperDo:        closed(m.L.NewFunction(m.redisDo)),
+		helperReply:     closed(m.L.NewFunction(m.redisReply)),
 		helperStop: closed(m.L.NewFunction(func(L *lua.LState) int {
 			debuggerOf(m).statement(L)
 			return 0
@@ -150,8 +154,8 @@ func (m *vm) openStrings() {
 	real := m.L.CreateTable(0, 8)
 	strings := m.inside.RawGetString("string")
 	real.RawSetString("__index", strings)
-	for event, op := range arithmetic {
-		real.RawSetString("__"+event, m.L.NewFunction(m.stringArithmetic(op)))
+	for event := range arithmetic {
+		real.RawSetString("__"+event, m.L.NewFunction(m.operator(event)))
 	}
 	real.RawSetString("__unm", m.L.NewFunction(m.negateString))
 	m.L.SetMetatable(lua.LString(""), real)

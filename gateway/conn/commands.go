@@ -81,7 +81,7 @@ var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, hot
 	{Row: &scriptFlushRow, Run: scriptFlush, Here: scriptFlushHere, InTurn: true},
 	{Row: &scriptHelpRow, Run: scriptHelp},
 	{Row: &scriptKillRow, Run: scriptKill.run, Here: scriptKill.here},
-	{Row: &scriptLoadRow, Run: scriptLoad, Here: scriptLoadHere, InTurn: true},
+	{Row: &scriptLoadRow, Run: scriptLoad, Here: scriptLoadHere, InTurn: true, Prepare: prepareScriptLoad},
 	{Row: &selectRow, Run: selectDB},
 	{Row: &sentinelRow, Run: sentinel},
 	{Row: &shutdownRow, Run: shutdown},

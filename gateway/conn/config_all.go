@@ -112,6 +112,7 @@ func configResetstatHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 
 func resetHere(srv *session.Server) {
 	srv.ResetStats()
+	srv.Env.Scripts.ResetStats()
 	resets := srv.Env.KeyCounters.Reset()
 	srv.EachShard(func(e *engine.Engine) { e.ResetCounters(resets) })
 	srv.Memory.NodeHistory.Reset()

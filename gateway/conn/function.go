@@ -19,8 +19,8 @@ var functionCommands = []session.Command{
 	{Row: &functionHelpRow, Run: functionHelp},
 	{Row: &functionKillRow, Run: functionKill.run, Here: functionKill.here},
 	{Row: &functionListRow, Run: functionList},
-	{Row: &functionLoadRow, Run: functionLoad, Here: functionVersionHere, InTurn: true},
-	{Row: &functionRestoreRow, Run: functionRestore, Here: functionVersionHere, InTurn: true},
+	{Row: &functionLoadRow, Run: functionLoad, Here: functionVersionHere, InTurn: true, Prepare: prepareLoad},
+	{Row: &functionRestoreRow, Run: functionRestore, Here: functionVersionHere, InTurn: true, Prepare: prepareRestore},
 	{Row: &functionStatsRow, Run: functionStats, Here: functionStatsHere},
 }
 

@@ -35,6 +35,59 @@ const swapAgain = 5 * time.Millisecond
 // libraryEdit returns what a command makes of the libraries, or a reply.Error. It may be called more than once.
 type libraryEdit func(was *script.Functions) (*script.Functions, error)
 
+// libraryReader returns the libraries that a command brings. Its first call compiles and runs their code, so it must
+// not be made on an event loop.
+type libraryReader func() (*script.Functions, error)
+
+func codeReader(srv *session.Server, code string) libraryReader {
+	return sync.OnceValues(func() (*script.Functions, error) {
+		if len(code) > catalog.MaxLibraryBytes {
+			return nil, errLibrariesFull
+		}
+		return srv.Env.Scripts.ReadLibraries([]string{code})
+	})
+}
+
+func payloadReader(srv *session.Server, payload []byte) libraryReader {
+	payload = bytes.Clone(payload)
+	return sync.OnceValues(func() (*script.Functions, error) {
+		codes, err := rdb.ReadLibraries(payload)
+		if err != nil {
+			return nil, err
+		}
+		size := 0
+		for _, code := range codes {
+			size += len(code)
+		}
+		if size > catalog.MaxLibraryBytes {
+			return nil, errLibrariesFull
+		}
+		return srv.Env.Scripts.ReadLibraries(codes)
+	})
+}
+
+func prepareLoad(srv *session.Server, args [][]byte) func() any {
+	return codeReader(srv, string(args[len(args)-1])).prepare
+}
+
+func prepareRestore(srv *session.Server, args [][]byte) func() any {
+	return payloadReader(srv, args[2]).prepare
+}
+
+// prepare makes the first call of the reader and returns the reader, which remembers the result.
+func (read libraryReader) prepare() any {
+	_, _ = read()
+	return read
+}
+
+// readerOf returns the reader that the transaction has prepared, or a new one outside a transaction.
+func readerOf(r *session.LocalCall, create func() libraryReader) libraryReader {
+	if r.Tx != nil {
+		return r.Tx.Prepared.(libraryReader)
+	}
+	return create()
+}
+
 func functionLoad(s *session.Session, r *session.LocalCall) {
 	last := len(r.Args) - 1
 	for i := 2; i < last; i++ {
@@ -53,7 +106,7 @@ func functionLoad(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(libraryError(s.Server, err))
 		return
 	}
-	read := sync.OnceValues(func() (*script.Functions, error) { return s.Server.Env.Scripts.ReadLibraries([]string{code}) })
+	read := readerOf(r, func() libraryReader { return codeReader(s.Server, code) })
 	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(was *script.Functions) (*script.Functions, error) {
 		switch old := was.Library(name); {
 		case old != nil && old.Code == code && (replace || toAll):
@@ -101,14 +154,8 @@ func functionRestore(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errRestorePolicy)
 		return
 	}
-	payload, toAll := bytes.Clone(r.Args[2]), s.Port.Cluster
-	read := sync.OnceValues(func() (*script.Functions, error) {
-		codes, err := rdb.ReadLibraries(payload)
-		if err != nil {
-			return nil, err
-		}
-		return s.Server.Env.Scripts.ReadLibraries(codes)
-	})
+	toAll := s.Port.Cluster
+	read := readerOf(r, func() libraryReader { return payloadReader(s.Server, r.Args[2]) })
 	changeFunctions(s, r, (*reply.Writer).OK, func(was *script.Functions) (*script.Functions, error) {
 		more, err := read()
 		switch {

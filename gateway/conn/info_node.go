@@ -74,6 +74,7 @@ func memorySection(w *report) {
 	used, rss, peak := m.used, m.resident, m.peak
 	limit := w.srv.Limits.Load().MaxMemory
 	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
+	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
 	w.fields(
 		"used_memory", used, "used_memory_human", human(used),
 		"used_memory_rss", rss, "used_memory_rss_human", human(rss),
@@ -83,7 +84,9 @@ func memorySection(w *report) {
 		"used_memory_dataset_perc", percent(w.own.Used, used),
 		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
 		"total_system_memory", system, "total_system_memory_human", human(system),
-		"number_of_cached_scripts", scripts.Len(), "number_of_functions", scripts.Functions().Len(),
+		"used_memory_scripts_eval", cache.Bytes, "used_memory_functions", functions,
+		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human", human(int64(cache.Bytes+functions)),
+		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
 		"number_of_libraries", len(scripts.Functions().Libraries),
 		"maxmemory", limit, "maxmemory_human", human(limit),
 		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
@@ -98,6 +101,10 @@ func memorySection(w *report) {
 		"troupe_container_limit", w.srv.Memory.ContainerLimit,
 		"troupe_gc_pause_max_us", process.Look().pause.Microseconds(),
 	)
+	if log, ok := w.srv.Cluster.(session.CatalogLog); ok {
+		index, bytes := log.CatalogLog()
+		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
+	}
 }
 
 func percent(part, whole int64) string {

@@ -96,7 +96,7 @@ func statsSection(w *report) {
 		"rejected_connections", st.Rejected.Load(), "sync_full", synced.Filled+servers.Full,
 		"sync_partial_ok", synced.Resumed+synced.Adopted+servers.Resumed, "sync_partial_err", synced.Lapsed+servers.Lapsed,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
-		"evicted_clients", st.EvictedClients.Load(),
+		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,

@@ -51,7 +51,8 @@ func (w *report) memoryStats(out *reply.Writer) {
 	fields := []any{
 		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog", m.overhead.Backlog,
 		"clients.slaves", m.overhead.Downstream, "clients.normal", m.overhead.Clients, "cluster.links", int64(0), "aof.buffer", int64(0),
-		"lua.caches", int64(0), "functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
+		"lua.caches", int64(w.srv.Env.Scripts.Stats().Bytes),
+		"functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
 	}
 	for i, db := range w.own.DBs {
 		if db.Keys > 0 {

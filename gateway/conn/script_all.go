@@ -1,9 +1,11 @@
 package conn
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -116,38 +118,75 @@ func scriptFlushHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	srv.Env.Scripts.Flush()
 }
 
+// loadResult is the outcome of compiling and caching a script.
+type loadResult struct {
+	sha string
+	err error // a reply.Error
+}
+
+func loadScript(srv *session.Server, body []byte) (result loadResult) {
+	result.sha, result.err = srv.Env.Scripts.Load(body)
+	return result
+}
+
+// prepareScriptLoad returns the work of SCRIPT LOAD if it is too slow for an event loop.
+func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
+	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
+		return nil
+	}
+	body := bytes.Clone(args[2])
+	return func() any { return loadScript(srv, body) }
+}
+
 func scriptLoad(s *session.Session, r *session.LocalCall) {
-	sha, err := s.Server.Env.Scripts.Load(r.Args[2])
-	if err != nil {
-		r.Out.Error(err.(reply.Error)) // Load has no others
+	distribute := func(r *session.LocalCall, v any) { distributeScript(s, r, v.(loadResult)) }
+	if r.Tx != nil && r.Tx.Prepared != nil {
+		distribute(r, r.Tx.Prepared)
+	} else if work := prepareScriptLoad(s.Server, r.Args); work != nil && r.Tx == nil {
+		r.Later(s, func(done func(any)) { go func() { done(work()) }() }, distribute)
+	} else {
+		distribute(r, loadScript(s.Server, r.Args[2]))
+	}
+}
+
+// warnedInMinute limits the warnings about scripts that the catalog does not store to one per minute.
+var warnedInMinute atomic.Int64
+
+// distributeScript gives a script that this node has loaded to the catalog and the other nodes, and replies.
+func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
+	if loaded.err != nil {
+		r.Out.Error(plain(s.Server, loaded.err))
 		return
 	}
 	// Nodes that do not answer find it when they are asked to run it.
 	everywhere := func(r *session.LocalCall) {
-		r.AskOthers(s, func(r *session.LocalCall, _ session.Answers) { r.Out.BulkString(sha) })
+		r.AskOthers(s, func(r *session.LocalCall, _ session.Answers) { r.Out.BulkString(loaded.sha) })
 	}
 	lib, ok := s.Server.Cluster.(session.Library)
 	if !ok || r.Tx != nil {
 		everywhere(r)
 		return
 	}
-	body := append([]byte(nil), r.Args[2]...)
+	if _, stored := lib.Script(loaded.sha); stored {
+		everywhere(r)
+		return
+	}
+	body := bytes.Clone(r.Args[2])
 	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
 	inCatalog(s, r, libraryWait, load, func(r *session.LocalCall, err error) {
-		if err != nil {
-			slog.Debug("the catalog does not keep a script: it is gone with the last node that knows it", "sha1", sha, "error", err)
+		if now := time.Now().Unix() / 60; err != nil && warnedInMinute.Swap(now) != now {
+			slog.Warn("script not stored in the catalog; it is lost when all current nodes have restarted",
+				"sha1", loaded.sha, "error", err)
 		}
 		everywhere(r)
 	})
 }
 
+// scriptLoadHere keeps a script that another node has compiled. This node compiles it when it first runs it.
 func scriptLoadHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	sha, err := srv.Env.Scripts.Load(args[2])
-	if err != nil {
-		w.Error(err.(reply.Error))
-		return
-	}
-	w.BulkString(sha)
+	scripts := srv.Env.Scripts
+	scripts.Share(args[2], scripts.Generation(), true)
+	w.OK()
 }
 
 // inCatalog does something that waits for the catalog.

@@ -71,6 +71,7 @@ var fields = []metric{
 	{"expired_keys", "expired_keys_total", counter, "Keys whose time has ended"},
 	{"evicted_keys", "evicted_keys_total", counter, "Keys that were removed for lack of memory"},
 	{"evicted_clients", "evicted_clients_total", counter, "Clients that were disconnected for lack of memory"},
+	{"evicted_scripts", "evicted_scripts_total", counter, "Scripts of EVAL that were removed from the cache"},
 	{"keyspace_hits", "keyspace_hits_total", counter, "Keys that were looked up and found"},
 	{"keyspace_misses", "keyspace_misses_total", counter, "Keys that were looked up and not there"},
 	{"total_error_replies", "total_error_replies", counter, "Errors that clients were told"},

@@ -69,6 +69,12 @@ type Recoverer interface {
 // for the streams' port.
 type Refusals interface{ TurnedAway() cluster.TurnedAway }
 
+// CatalogLog is implemented by a Cluster whose catalog has a Raft log.
+type CatalogLog interface {
+	// CatalogLog returns the index of the last applied entry, and the bytes of the applied entries still in the log.
+	CatalogLog() (index, bytes uint64)
+}
+
 // Settings is what a Cluster with settings for all nodes implements.
 type Settings interface {
 	// SetSettings sets values of CONFIG, given as pairs of name and value and known to

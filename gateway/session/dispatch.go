@@ -270,6 +270,14 @@ func (r *router) ended() {
 	}
 }
 
+// Preparation implements saga.Preparer.
+func (s *Session) Preparation(cmd *command.Info, args [][]byte) func() any {
+	if prepare := s.Server.commands[cmd.ID].Prepare; prepare != nil {
+		return prepare(s.Server, args)
+	}
+	return nil
+}
+
 // RunLocal implements saga.Local.
 func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply.Writer, t *saga.Tx) {
 	if s.posts.closed.Load() {

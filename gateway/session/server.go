@@ -49,6 +49,9 @@ type Command struct {
 	Here HereHandler
 	// InTurn tells that in a transaction this node's part is done in its turn, too, as the commands behind it may need it.
 	InTurn bool
+	// Prepare, if not nil, returns the part of the command that is too slow for an event loop, or nil if there is none.
+	// A transaction does that work on its own goroutine before Run, which finds the result in saga.Tx.Prepared.
+	Prepare func(srv *Server, args [][]byte) (work func() any)
 	// Waits tells that its reply comes later also on a node that is alone, so it never runs inside a transaction.
 	Waits bool
 	// Wide tells whether a command with these words concerns all nodes; nil: with any words.

@@ -13,8 +13,11 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%d: %s", e.Line, e.Message) }
 
-// Check returns the first error of a chunk, an *Error, or nil.
-func Check(text string) (err error) {
+// Check returns the first error of a chunk, which is an *Error. It is an error to have more than maxTokens tokens.
+//
+// For each "local" statement, in order, it also reports whether it is a "local function". gopher-lua's syntax tree
+// loses that difference, which decides whether the function's name is in scope in its body.
+func Check(text string, maxTokens int) (isLocalFunction []bool, err error) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -24,18 +27,19 @@ func Check(text string) (err error) {
 			panic(r)
 		}
 	}()
-	p := &parser{lexer: lexer{rest: text, line: 1}, scope: scope{varargs: true}}
+	p := &parser{lexer: lexer{rest: text, line: 1, maxTokens: maxTokens}, scope: scope{varargs: true}}
 	p.next()
 	p.block()
 	p.expect(eof)
-	return nil
+	return p.isLocalFunction, nil
 }
 
 // parser descends through the grammar. It builds nothing.
 type parser struct {
 	lexer
 	scope
-	levels int
+	levels          int
+	isLocalFunction []bool
 }
 
 // scope is what is allowed in the present function.
@@ -132,6 +136,7 @@ func (p *parser) statement() {
 		}
 		p.function(line)
 	case p.accept("local"):
+		p.isLocalFunction = append(p.isLocalFunction, p.kind == "function")
 		if p.accept("function") {
 			p.expect(name)
 			p.function(p.line)

@@ -23,6 +23,8 @@ type lexer struct {
 	line       int
 	lastLine   int    // on which the token before has ended
 	kind, text string // of the present token
+
+	tokens, maxTokens int
 }
 
 // fail ends the check. near is what the message quotes.
@@ -77,6 +79,9 @@ func (l *lexer) char() byte {
 func (l *lexer) next() {
 	l.lastLine = l.line
 	l.skip()
+	if l.tokens++; l.tokens > l.maxTokens {
+		l.fail("chunk has more than "+strconv.Itoa(l.maxTokens)+" tokens", "")
+	}
 	switch c := l.at(0); {
 	case l.rest == "":
 		l.kind, l.text = eof, eof
@@ -196,7 +201,12 @@ func (l *lexer) long(what string) string {
 	if isNewline(l.at(0)) {
 		l.char()
 	}
-	for !strings.HasPrefix(l.rest, end) {
+	// One search, because testing for a very long bracket at every position would take quadratic time.
+	after := strings.Index(l.rest, end)
+	if after >= 0 {
+		text, after = slices.Grow(text, after+len(end)), len(l.rest)-after
+	}
+	for len(l.rest) != after {
 		if l.rest == "" {
 			l.fail("unfinished long "+what, eof)
 		}

@@ -1,0 +1,330 @@
+package script
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Limits of a node's script cache. The size of a script is the length of its text plus entryOverhead.
+const (
+	// MaxEvalScripts and MaxEvalBytes bound the scripts that only EVAL has sent. As in Redis 7.4, the least recently
+	// used one is evicted to make room.
+	MaxEvalScripts = 500
+	MaxEvalBytes   = 16 << 20
+	// MaxLoadedBytes bounds the scripts of SCRIPT LOAD, which are never evicted.
+	MaxLoadedBytes = 32 << 20
+	// MaxCodeBytes bounds the compiled code of all cached scripts. Code beyond it is dropped, and compiled again when
+	// it is needed.
+	MaxCodeBytes = 32 << 20
+	// entryOverhead is the memory of an entry, its SHA1 and its slots in two maps.
+	entryOverhead = 256
+)
+
+var errCacheFull = reply.Error(fmt.Sprintf(
+	"ERR Loaded scripts may take %d MiB together. Use SCRIPT FLUSH to remove them, or pass changing values as arguments",
+	MaxLoadedBytes>>20))
+
+// entry is a cached script.
+type entry struct {
+	sha, body string
+	flags     Flags
+	loaded    bool                     // it is never evicted; guarded by Cache.mu
+	used      atomic.Uint64            // Cache.clock at its last use
+	code      atomic.Pointer[compiled] // nil until it first runs on this node; written under Cache.mu
+}
+
+func (s *entry) size() int { return len(s.body) + entryOverhead }
+
+// Cache holds the scripts that a node knows. It is safe for concurrent use, and its zero value is empty.
+type Cache struct {
+	// last is the script that was found last, which is usually also the next one. It is only written under mu, so a
+	// script that has been removed cannot come back.
+	last atomic.Pointer[entry]
+
+	mu        sync.RWMutex
+	bySHA     map[string]*entry
+	byBody    map[string]*entry // EVAL looks here, because hashing for a map is cheaper than SHA1
+	evictable []*entry          // in the order of their arrival
+	// clock advances when a script is added, which is the only time that the order of use matters. A lookup therefore
+	// rarely has to write to its entry.
+	clock                             uint64
+	evalBytes, loadedBytes, codeBytes int
+	flushes                           uint64
+	evicted                           int64
+}
+
+// CacheStats describes a Cache.
+type CacheStats struct {
+	Scripts int
+	Bytes   int   // of their text and compiled code
+	Evicted int64 // scripts since the start or ResetStats
+}
+
+// Stats returns the current statistics.
+func (c *Cache) Stats() CacheStats {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return CacheStats{Scripts: len(c.bySHA), Bytes: c.evalBytes + c.loadedBytes + c.codeBytes, Evicted: c.evicted}
+}
+
+// ResetStats resets the count of evicted scripts.
+func (c *Cache) ResetStats() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.evicted = 0
+}
+
+// Load compiles a script unless it is known, keeps it until the next Flush, and returns its SHA1. It must not be called
+// on an event loop if CompilesSlowly is true. The error is a reply.Error.
+func (c *Cache) Load(body []byte) (sha string, err error) {
+	var code *compiled
+	s := c.findBody(body)
+	if s == nil {
+		if s, err = newEntry(body); err != nil {
+			return "", err
+		}
+		if code, err = compileScript(s.sha, s.body, scriptChunk); err != nil {
+			return "", err
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return s.sha, c.add(s, code, true)
+}
+
+// CompilesSlowly reports whether Load would take too long for an event loop.
+func (c *Cache) CompilesSlowly(body []byte) bool {
+	return len(body) > maxInlineCompile && c.findBody(body) == nil
+}
+
+// Share adds a script that another node has accepted, without compiling it. A loaded script is never evicted.
+// generation is the result of Generation before the script was requested: if the cache has been flushed since then,
+// the script is not added. Share reports whether the cache has the script.
+func (c *Cache) Share(body []byte, generation uint64, loaded bool) bool {
+	s := c.findBody(body)
+	if s == nil {
+		var err error
+		if s, err = newEntry(body); err != nil {
+			return false
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.flushes != generation {
+		return false
+	}
+	// If there is no room among the loaded scripts, the script can be fetched again after its eviction.
+	return c.add(s, nil, loaded) == nil || c.add(s, nil, false) == nil
+}
+
+// Generation returns how often the cache has been flushed.
+func (c *Cache) Generation() uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.flushes
+}
+
+// Flush empties the cache. Running scripts are not disturbed.
+func (c *Cache) Flush() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.bySHA, c.byBody, c.evictable = nil, nil, nil
+	c.evalBytes, c.loadedBytes, c.codeBytes = 0, 0, 0
+	c.last.Store(nil)
+	c.flushes++
+}
+
+// Exists reports whether the script with this SHA1, in any letter case, is cached.
+func (c *Cache) Exists(sha string) bool { return c.findSHA(bytesOf(sha)) != nil }
+
+// Script returns the text and the flags of the cached script with this SHA1, in any letter case.
+func (c *Cache) Script(sha []byte) (body string, flags Flags, ok bool) {
+	s := c.findSHA(sha)
+	if s == nil {
+		return "", 0, false
+	}
+	return s.body, s.flags, true
+}
+
+// shaOf returns the SHA1 of a text in hexadecimal.
+func shaOf(text []byte) string {
+	sum := sha1.Sum(text)
+	return hex.EncodeToString(sum[:])
+}
+
+// newEntry copies a script. The error is a reply.Error.
+func newEntry(body []byte) (*entry, error) {
+	if len(body) > MaxScriptBytes {
+		return nil, scriptError(tooLargeError(scriptName))
+	}
+	s := &entry{sha: shaOf(body), body: string(body)}
+	var err error
+	s.flags, _, err = ReadShebang(s.body)
+	return s, err
+}
+
+func (c *Cache) findBody(body []byte) *entry {
+	if s := c.last.Load(); s != nil && s.body == string(body) {
+		return s
+	}
+	if len(body) > MaxScriptBytes {
+		return nil
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.touch(c.byBody[string(body)])
+}
+
+func (c *Cache) findSHA(sha []byte) *entry {
+	var key [SHALength]byte
+	if len(sha) != len(key) {
+		return nil
+	}
+	for i := range key {
+		key[i] = sha[i]
+		if 'A' <= sha[i] && sha[i] <= 'Z' {
+			key[i] += 'a' - 'A'
+		}
+	}
+	if s := c.last.Load(); s != nil && s.sha == string(key[:]) {
+		return s
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.touch(c.bySHA[string(key[:])])
+}
+
+// touch records the use of an entry, which may be nil, and returns it. The caller holds mu.
+func (c *Cache) touch(s *entry) *entry {
+	if s != nil {
+		if s.used.Load() != c.clock {
+			s.used.Store(c.clock)
+		}
+		c.last.Store(s)
+	}
+	return s
+}
+
+// add inserts a script unless it is present, and keeps its code unless that is nil. It fails only for a loaded script.
+// The caller holds mu.
+func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
+	present := c.bySHA[s.sha]
+	if present != nil {
+		s = present
+	} else {
+		s = &entry{sha: s.sha, body: s.body, flags: s.flags} // The caller's entry may have been removed.
+	}
+	switch {
+	case loaded && !s.loaded:
+		if c.loadedBytes+s.size() > MaxLoadedBytes {
+			return errCacheFull
+		}
+		if present != nil {
+			c.unlist(slices.Index(c.evictable, s))
+		}
+		s.loaded, c.loadedBytes = true, c.loadedBytes+s.size()
+	case present == nil:
+		for len(c.evictable) >= MaxEvalScripts || c.evalBytes+s.size() > MaxEvalBytes {
+			c.evict()
+		}
+		c.evictable, c.evalBytes = append(c.evictable, s), c.evalBytes+s.size()
+	}
+	if present == nil {
+		if c.bySHA == nil {
+			c.bySHA, c.byBody = map[string]*entry{}, map[string]*entry{}
+		}
+		c.bySHA[s.sha], c.byBody[s.body] = s, s
+		// Scripts that are used from now on count as more recent than this one.
+		s.used.Store(c.clock + 1)
+		c.clock += 2
+		c.last.Store(nil)
+	}
+	c.keepCode(s, code)
+	return nil
+}
+
+// unlist removes an entry from the evictable ones.
+func (c *Cache) unlist(i int) {
+	c.evalBytes -= c.evictable[i].size()
+	c.evictable = slices.Delete(c.evictable, i, i+1)
+}
+
+// evict removes the least recently used script that is not loaded.
+func (c *Cache) evict() {
+	oldest := 0
+	for i, s := range c.evictable {
+		if s.used.Load() < c.evictable[oldest].used.Load() {
+			oldest = i
+		}
+	}
+	s := c.evictable[oldest]
+	c.unlist(oldest)
+	c.dropCode(s)
+	delete(c.bySHA, s.sha)
+	delete(c.byBody, s.body)
+	c.evicted++
+}
+
+// keepCode attaches code to an entry that is in the cache. The caller holds mu.
+func (c *Cache) keepCode(s *entry, code *compiled) {
+	if code == nil || s.code.Load() != nil {
+		return
+	}
+	if c.codeBytes+code.size > MaxCodeBytes {
+		for _, other := range c.bySHA {
+			c.dropCode(other)
+		}
+	}
+	s.code.Store(code)
+	c.codeBytes += code.size
+}
+
+func (c *Cache) dropCode(s *entry) {
+	if code := s.code.Swap(nil); code != nil {
+		c.codeBytes -= code.size
+	}
+}
+
+// codeOf returns the code of an EVAL or EVALSHA request, and compiles it if necessary. The error is a reply.Error, or
+// an Abort if the request runs on an event loop and compiling would take too long.
+func (c *Cache) codeOf(req *Request) (*compiled, error) {
+	var s *entry
+	if req.Body != nil {
+		s = c.findBody(req.Body)
+	} else if s = c.findSHA(req.SHA); s == nil {
+		return nil, reply.ErrNoScript
+	}
+	size := len(req.Body)
+	if s != nil {
+		if code := s.code.Load(); code != nil {
+			return code, nil
+		}
+		size = len(s.body)
+	}
+	if err := req.mayCompile(size); err != nil {
+		return nil, err
+	}
+	generation := c.Generation()
+	if s == nil {
+		var err error
+		if s, err = newEntry(req.Body); err != nil {
+			return nil, err
+		}
+	}
+	code, err := compileScript(s.sha, s.body, scriptChunk)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.flushes == generation && (req.Body != nil || c.bySHA[s.sha] != nil) {
+		err = c.add(s, code, false)
+	}
+	return code, err
+}

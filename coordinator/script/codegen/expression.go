@@ -1,0 +1,387 @@
+package codegen
+
+import (
+	"fmt"
+
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
+)
+
+// allValues stands for a number of values that is only known at run time. Instructions encode counts plus one.
+const allValues = -1
+
+// largeClosure is the number of upvalues above which the creation of a closure is reported to Runtime.Allocated.
+const largeClosure = 32
+
+// literal returns the value of e if it is a literal, and nil otherwise.
+func (f *function) literal(e ast.Expr) lua.LValue {
+	switch e := e.(type) {
+	case *ast.NumberExpr:
+		return lua.LNumber(f.ParseNumber(e.Value))
+	case *ast.StringExpr:
+		return lua.LString(e.Value)
+	case *ast.NilExpr:
+		return lua.LNil
+	case *ast.TrueExpr:
+		return lua.LTrue
+	case *ast.FalseExpr:
+		return lua.LFalse
+	}
+	return nil
+}
+
+// push evaluates e into a new register.
+func (f *function) push(e ast.Expr) int {
+	r := f.reserve(1)
+	f.evaluate(e, r)
+	return r
+}
+
+// register returns a register that holds the value of e: a local variable's own, or a new one.
+func (f *function) register(e ast.Expr) int {
+	if v := f.local(e); v != nil {
+		return v.register
+	}
+	return f.push(e)
+}
+
+// operand is like register, but refers to a literal as a constant.
+func (f *function) operand(e ast.Expr) int {
+	if v := f.literal(e); v != nil {
+		return f.constantOperand(f.constant(v))
+	}
+	return f.register(e)
+}
+
+// isOpen reports whether e yields any number of values at the end of a list.
+func isOpen(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.FuncCallExpr:
+		return !e.AdjustRet
+	case *ast.Comma3Expr:
+		return !e.AdjustRet
+	}
+	return false
+}
+
+// pushResults evaluates a call or "..." into count new registers. It reserves none for allValues.
+//
+// The virtual machine clears every register above the results, so they must be the last registers in use.
+func (f *function) pushResults(e ast.Expr, count int) {
+	if call, ok := e.(*ast.FuncCallExpr); ok {
+		f.call(call, lua.OP_CALL, count)
+		return
+	}
+	f.usesDots = true
+	f.emit(lua.OP_VARARG, f.reserve(max(count, 0)), count+1, 0)
+}
+
+// pushAll evaluates a list into new registers and returns the number of values, which may be allValues.
+func (f *function) pushAll(list []ast.Expr) int {
+	moves := f.pc() // where the current run of local variables begins
+	for i, e := range list {
+		if f.local(e) != nil {
+			f.push(e)
+			continue
+		}
+		if f.mergeMoves(moves); i == len(list)-1 && isOpen(e) {
+			f.pushResults(e, allValues)
+			return allValues
+		}
+		f.push(e)
+		moves = f.pc()
+	}
+	f.mergeMoves(moves)
+	return len(list)
+}
+
+// pushExactly evaluates a list, adjusts it to count values in new registers, and returns the first register.
+func (f *function) pushExactly(list []ast.Expr, count int) int {
+	first := f.free
+	for i, e := range list {
+		if i == len(list)-1 && isOpen(e) {
+			f.pushResults(e, max(count-i, 0))
+		} else {
+			f.push(e)
+		}
+	}
+	if missing := first + count - f.free; missing > 0 {
+		f.emit(lua.OP_LOADNIL, f.reserve(missing), first+count-1, 0)
+	}
+	f.free = first + count
+	return first
+}
+
+// evaluate stores the value of e in a reserved register. If that is a local variable, it is written last, so e may
+// refer to it.
+func (f *function) evaluate(e ast.Expr, to int) {
+	free := f.free
+	if to == free-1 && to >= len(f.locals) {
+		f.free-- // The register holds nothing yet, so it can also hold the first intermediate value.
+	}
+	f.line = max(e.Line(), 1)
+	switch e := e.(type) {
+	case *ast.NumberExpr, *ast.StringExpr:
+		f.emitWide(lua.OP_LOADK, to, f.constant(f.literal(e)))
+	case *ast.NilExpr:
+		f.emit(lua.OP_LOADNIL, to, to, 0)
+	case *ast.TrueExpr:
+		f.emit(lua.OP_LOADBOOL, to, 1, 0)
+	case *ast.FalseExpr:
+		f.emit(lua.OP_LOADBOOL, to, 0, 0)
+	case *ast.IdentExpr:
+		f.loadName(e.Value, to)
+	case *ast.AttrGetExpr:
+		f.getField(e, to)
+	case *ast.FuncCallExpr, *ast.Comma3Expr:
+		f.pushResults(e, 1)
+		f.move(to, f.free-1)
+	case *ast.TableExpr:
+		f.move(to, f.pushTable(e))
+	case *ast.FunctionExpr:
+		f.free = free
+		f.closure(e, to, false)
+	default:
+		f.operator(e, to, free)
+	}
+	f.free = free
+}
+
+// operator is the part of evaluate for operators. free is the first register that evaluate's caller does not use.
+func (f *function) operator(e ast.Expr, to, free int) {
+	unary := func(op int, operand ast.Expr) {
+		r := f.register(operand)
+		f.line = e.Line()
+		f.emit(op, to, r, 0)
+	}
+	var target label
+	switch e := e.(type) {
+	case *ast.ArithmeticOpExpr:
+		f.arithmetic(e, to)
+	case *ast.UnaryMinusOpExpr:
+		unary(lua.OP_UNM, e.Expr)
+	case *ast.UnaryNotOpExpr:
+		unary(lua.OP_NOT, e.Expr)
+	case *ast.UnaryLenOpExpr:
+		unary(lua.OP_LEN, e.Expr)
+	case *ast.RelationalOpExpr:
+		f.branch(e, true, &target)
+		f.emit(lua.OP_LOADBOOL, to, 0, 1) // It skips the next instruction.
+		f.bind(target)
+		f.emit(lua.OP_LOADBOOL, to, 1, 0)
+	case *ast.LogicalOpExpr:
+		f.branchWithValue(e.Lhs, e.Operator == "or", to, &target)
+		f.free = free
+		f.evaluate(e.Rhs, to)
+		f.bind(target)
+	default:
+		f.fail(fmt.Sprintf("unexpected expression %T", e))
+	}
+}
+
+func (f *function) loadName(name string, to int) {
+	switch v := f.resolve(name); {
+	case v == nil:
+		f.emitWide(lua.OP_GETGLOBAL, to, f.constant(lua.LString(name)))
+	case v.owner == f:
+		f.move(to, v.register)
+	default:
+		f.emit(lua.OP_GETUPVAL, to, f.upvalue(v), 0)
+	}
+}
+
+func (f *function) getField(e *ast.AttrGetExpr, to int) {
+	op := lua.OP_GETTABLE
+	if _, ok := e.Key.(*ast.StringExpr); ok {
+		op = lua.OP_GETTABLEKS
+	}
+	table, key := f.register(e.Object), f.operand(e.Key)
+	f.line = e.Line()
+	f.emit(op, to, table, key)
+}
+
+func flag(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// branch jumps to target if the truth of e equals when, and falls through otherwise.
+func (f *function) branch(e ast.Expr, when bool, target *label) {
+	free := f.free
+	switch e := e.(type) {
+	case *ast.UnaryNotOpExpr:
+		f.branch(e.Expr, !when, target)
+	case *ast.LogicalOpExpr:
+		var skip label
+		if (e.Operator == "or") == when {
+			f.branch(e.Lhs, when, target)
+		} else {
+			f.branch(e.Lhs, !when, &skip)
+		}
+		f.branch(e.Rhs, when, target)
+		f.bind(skip)
+	case *ast.RelationalOpExpr:
+		f.compare(e, when)
+		f.jump(target)
+	default:
+		if v := f.literal(e); v == nil {
+			f.emit(lua.OP_TEST, f.register(e), 0, flag(when))
+			f.jump(target)
+		} else if lua.LVAsBool(v) == when {
+			f.constant(v) // Lua loads it, which matters for the sign of zero.
+			f.jump(target)
+		}
+	}
+	f.free = free
+}
+
+// branchWithValue is like branch, and stores the value of e in a register if it jumps.
+func (f *function) branchWithValue(e ast.Expr, when bool, to int, target *label) {
+	free := f.free
+	if logical, ok := e.(*ast.LogicalOpExpr); ok {
+		var skip label
+		if (logical.Operator == "or") == when {
+			f.branchWithValue(logical.Lhs, when, to, target)
+		} else {
+			f.branch(logical.Lhs, !when, &skip)
+		}
+		f.branchWithValue(logical.Rhs, when, to, target)
+		f.bind(skip)
+	} else if v := f.literal(e); v == nil || lua.LVAsBool(v) == when {
+		f.emit(lua.OP_TESTSET, to, f.register(e), flag(when))
+		f.jump(target)
+	}
+	f.free = free
+}
+
+// compare emits an instruction that skips the next one unless the result of the comparison equals when.
+func (f *function) compare(e *ast.RelationalOpExpr, when bool) {
+	a, b := f.operand(e.Lhs), f.operand(e.Rhs)
+	f.line = e.Line()
+	switch e.Operator {
+	case "==":
+		f.emit(lua.OP_EQ, flag(when), a, b)
+	case "~=":
+		f.emit(lua.OP_EQ, flag(!when), a, b)
+	case "<":
+		f.emit(lua.OP_LT, flag(when), a, b)
+	case ">":
+		f.emit(lua.OP_LT, flag(when), b, a)
+	case "<=":
+		f.emit(lua.OP_LE, flag(when), a, b)
+	default:
+		f.emit(lua.OP_LE, flag(when), b, a)
+	}
+}
+
+// call emits a call whose results go to new registers. It reserves none for allValues.
+func (f *function) call(e *ast.FuncCallExpr, op, results int) {
+	base, name := f.free, e.Method
+	if e.Func != nil {
+		f.push(e.Func)
+		name = calleeName(e.Func)
+	} else {
+		receiver, method := f.register(e.Receiver), f.constantOperand(f.constant(lua.LString(name)))
+		f.line, f.free = e.Line(), base
+		f.emit(lua.OP_SELF, f.reserve(2), receiver, method)
+	}
+	arguments := f.pushAll(e.Args)
+	if arguments != allValues {
+		arguments = f.free - base - 1
+	}
+	f.line, f.free = e.Line(), base
+	f.proto.DbgCalls = append(f.proto.DbgCalls, lua.DbgCall{Pc: f.pc(), Name: name})
+	f.emit(op, base, arguments+1, results+1)
+	f.reserve(max(results, 0))
+}
+
+// calleeName returns the name by which error messages refer to a called function.
+func calleeName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.IdentExpr:
+		return e.Value
+	case *ast.AttrGetExpr:
+		if key, ok := e.Key.(*ast.StringExpr); ok {
+			return key.Value
+		}
+	}
+	return "?"
+}
+
+// pushTable evaluates a table constructor into a new register.
+func (f *function) pushTable(e *ast.TableExpr) int {
+	items := 0
+	for _, field := range e.Fields {
+		items += flag(field.Key == nil)
+	}
+	table, batch := f.reserve(1), 1
+	f.emit(lua.OP_NEWTABLE, table, min(items, maxOperand), min(len(e.Fields)-items, maxOperand))
+	store := func(count int) {
+		if batch <= maxOperand {
+			f.emit(lua.OP_SETLIST, table, count, batch)
+		} else {
+			f.emit(lua.OP_SETLIST, table, count, 0)
+			f.emitWord(uint32(batch))
+		}
+		f.free, batch = table+1, batch+1
+	}
+	for i, field := range e.Fields {
+		if f.free-table-1 == lua.FieldsPerFlush {
+			store(lua.FieldsPerFlush)
+		}
+		f.flushSlowPaths()
+		switch free := f.free; {
+		case field.Key != nil:
+			key, value := f.operand(field.Key), f.operand(field.Value)
+			f.setField(table, field.Key, key, value, field.Value.Line())
+			f.free = free
+		case i == len(e.Fields)-1 && isOpen(field.Value):
+			f.pushResults(field.Value, allValues)
+			store(0)
+			f.reportAllocation(table)
+		default:
+			f.push(field.Value)
+		}
+	}
+	if pending := f.free - table - 1; pending > 0 {
+		store(pending)
+	}
+	return table
+}
+
+// closure compiles a function and creates its closure in a reserved register.
+func (f *function) closure(e *ast.FunctionExpr, to int, method bool) {
+	inner := f.compileFunction(f, e, method)
+	if f.line = e.Line(); len(f.proto.FunctionPrototypes) > maxIndex {
+		f.failLimit(maxIndex, "functions")
+	}
+	f.emitWide(lua.OP_CLOSURE, to, len(f.proto.FunctionPrototypes))
+	f.proto.FunctionPrototypes = append(f.proto.FunctionPrototypes, inner.finish())
+	captures := false
+	for _, v := range inner.upvalues {
+		if v.owner == f {
+			captures = true
+			f.emit(lua.OP_MOVE, 0, v.register, 0)
+		} else {
+			f.emit(lua.OP_GETUPVAL, 0, f.upvalue(v), 0)
+		}
+	}
+	// Captured variables never change, so the closure can take their values at once. This also keeps the virtual
+	// machine's list of open upvalues empty, which it searches on every return.
+	if captures {
+		f.emit(lua.OP_CLOSE, 0, 0, 0)
+	}
+	if len(inner.upvalues) > largeClosure {
+		f.reportAllocation(to)
+	}
+}
+
+func (f *function) reportAllocation(value int) {
+	base := f.reserve(2)
+	f.loadName(f.Allocated, base)
+	f.move(base+1, value)
+	f.emit(lua.OP_CALL, base, 2, 1)
+	f.free = base
+}

@@ -1,0 +1,264 @@
+package script
+
+import "math"
+
+// Redis calls the C library for the functions of Lua's math table, and its results are almost always correctly
+// rounded. Go's are often not: math.Log10(1000) is less than 3, and math.Pow(10, 308) is off by several units in the
+// last place. The functions here compute with about 100 bits and round once. They also return NaN with the sign that
+// Redis shows on x86-64, because tostring prints it.
+
+var (
+	negativeNaN = math.Float64frombits(0xFFF8 << 48) // the result of an invalid operation
+	positiveNaN = math.Float64frombits(0x7FF8 << 48)
+)
+
+// wide is the unevaluated sum of two numbers, the second of which is below the last bit of the first.
+type wide struct{ hi, lo float64 }
+
+var (
+	wideLn2    = wide{math.Ln2, math.Ln2 - 0x1.62e42fefa39efp-1}
+	wideLog10E = wide{math.Log10E, math.Log10E - 0x1.bcb7b1526e50ep-2}
+)
+
+// exactSum returns a+b without rounding error.
+func exactSum(a, b float64) wide {
+	s := a + b
+	t := s - a
+	return wide{s, (a - (s - t)) + (b - t)}
+}
+
+func (a wide) add(b wide) wide {
+	s := exactSum(a.hi, b.hi)
+	return exactSum(s.hi, s.lo+(a.lo+b.lo))
+}
+
+func (a wide) mul(b wide) wide {
+	p := float64(a.hi * b.hi) // The conversion forbids fusing this product into a later sum.
+	return exactSum(p, math.FMA(a.hi, b.hi, -p)+(a.hi*b.lo+a.lo*b.hi))
+}
+
+func (a wide) div(b wide) wide {
+	q := a.hi / b.hi
+	return exactSum(q, a.add(b.mul(wide{hi: -q})).hi/b.hi)
+}
+
+// expm1 returns e^a - 1 for a magnitude of at most 1.
+func (a wide) expm1() wide {
+	const halvings = 8
+	r := wide{a.hi / (1 << halvings), a.lo / (1 << halvings)}
+	x, square := r.hi, r.mul(r)
+	tail := x * square.hi * (1./6 + x*(1./24+x*(1./120+x*(1./720+x*(1./5040+x/40320)))))
+	y := r.add(wide{square.hi / 2, square.lo / 2}.add(wide{hi: tail}))
+	for range halvings {
+		y = wide{2 * y.hi, 2 * y.lo}.add(y.mul(y))
+	}
+	return y
+}
+
+// exp returns e^a as a factor and a power of two. The magnitude of a must be at most maxExponent.
+func (a wide) exp() (factor wide, power int) {
+	k := math.Round(a.hi / math.Ln2)
+	return a.add(wideLn2.mul(wide{hi: -k})).expm1().add(wide{hi: 1}), int(k)
+}
+
+// maxExponent is a magnitude of x beyond which e^x certainly overflows or underflows.
+const maxExponent = 800
+
+// scale returns a * 2^power, rounded once even if the result is subnormal.
+func (a wide) scale(power int) float64 {
+	const smallest = -1074 // the power of two of the smallest number
+	if r := math.Ldexp(a.hi, power); math.Abs(r) >= 0x1p-1022 {
+		return r
+	}
+	units := math.Ldexp(a.hi, power-smallest)
+	whole := math.RoundToEven(units)
+	if math.Abs(units-whole) == 0.5 && a.lo != 0 {
+		whole = units + math.Copysign(0.5, a.lo)
+	}
+	return math.Ldexp(whole, smallest)
+}
+
+// wideLog returns the natural logarithm of a positive finite number. It refines Go's by one step of Newton's method.
+func wideLog(x float64) wide {
+	m, k := math.Frexp(x)
+	if m < math.Sqrt2/2 {
+		m, k = 2*m, k-1
+	}
+	y := math.Log(m)
+	correction := wide{hi: -y}.expm1().mul(wide{hi: m}).add(wide{hi: m - 1})
+	return wide{hi: y}.add(correction).add(wideLn2.mul(wide{hi: float64(k)}))
+}
+
+func isFinite(x float64) bool { return x-x == 0 }
+
+func luaExp(x float64) float64 {
+	if !(math.Abs(x) <= maxExponent) {
+		return math.Exp(x)
+	}
+	factor, power := wide{hi: x}.exp()
+	return factor.scale(power)
+}
+
+func luaLog(x float64) float64 {
+	switch {
+	case x < 0:
+		return negativeNaN
+	case x == 0 || !isFinite(x):
+		return math.Log(x)
+	}
+	return wideLog(x).hi
+}
+
+func luaLog10(x float64) float64 {
+	switch {
+	case x < 0:
+		return positiveNaN
+	case x == 0 || !isFinite(x):
+		return math.Log(x)
+	}
+	return wideLog(x).mul(wideLog10E).hi
+}
+
+// luaMod is Lua 5.1's operator %. The conversion prevents a fused multiply-add, which would round differently.
+func luaMod(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }
+
+// luaFmod is C's fmod.
+func luaFmod(a, b float64) float64 {
+	switch {
+	case a != a || b != b:
+		return a * b
+	case b == 0 || !isFinite(a):
+		return negativeNaN
+	}
+	return math.Mod(a, b)
+}
+
+// luaPow is C's pow.
+func luaPow(x, y float64) float64 {
+	whole := y == math.Trunc(y)
+	odd := whole && math.Abs(y) < 1<<53 && int64(y)&1 == 1
+	switch {
+	case y == 0 || x == 1:
+		return 1
+	case x != x && odd:
+		return math.Abs(x)
+	case x != x:
+		return x
+	case y != y:
+		return y
+	case x == 0 || !isFinite(x) || !isFinite(y):
+		return math.Pow(x, y)
+	case x < 0 && !whole:
+		return negativeNaN
+	case x < 0 && odd:
+		return -positivePow(-x, y)
+	}
+	return positivePow(math.Abs(x), y)
+}
+
+// positivePow returns x^y for finite arguments and a positive x.
+func positivePow(x, y float64) float64 {
+	m, k := math.Frexp(x)
+	if n := int(y); math.Abs(y) <= 512 && float64(n) == y { // Repeated squaring is faster, and exact where possible.
+		if m == 0.5 {
+			return math.Ldexp(1, (k-1)*n)
+		}
+		result, square := wide{hi: 1}, wide{hi: m}
+		for i := max(n, -n); i > 0; i, square = i>>1, square.mul(square) {
+			if i&1 == 1 {
+				result = result.mul(square)
+			}
+		}
+		if n < 0 {
+			result = wide{hi: 1}.div(result)
+		}
+		return result.scale(k * n)
+	}
+	log := wideLog(x)
+	if estimate := log.hi * y; math.Abs(estimate) > maxExponent {
+		return math.Exp(estimate)
+	}
+	factor, power := log.mul(wide{hi: y}).exp()
+	return factor.scale(power)
+}
+
+// luaSinh and luaCosh avoid Go's functions for large arguments, because these overflow too early.
+func luaSinh(x float64) float64 {
+	if a := math.Abs(x); a > 700 && a < maxExponent {
+		return math.Copysign(luaCosh(a), x)
+	}
+	return math.Sinh(x)
+}
+
+func luaCosh(x float64) float64 {
+	if a := math.Abs(x); a > 700 && a < maxExponent {
+		factor, power := wide{hi: a}.exp()
+		return factor.scale(power - 1)
+	}
+	return math.Cosh(x)
+}
+
+// luaAsin and luaAcos avoid Go's functions, which lose half of their digits near 1.
+func luaAsin(x float64) float64 {
+	if math.Abs(x) > 1 {
+		return positiveNaN
+	}
+	return math.Atan2(x, math.Sqrt((1-x)*(1+x)))
+}
+
+func luaAcos(x float64) float64 {
+	if math.Abs(x) > 1 {
+		return positiveNaN
+	}
+	return math.Atan2(math.Sqrt((1-x)*(1+x)), x)
+}
+
+func luaAtan2(y, x float64) float64 {
+	if x != x || y != y {
+		return x + y
+	}
+	return math.Copysign(math.Atan2(y, x), y)
+}
+
+func luaSqrt(x float64) float64 {
+	if x < 0 {
+		return negativeNaN
+	}
+	return math.Sqrt(x)
+}
+
+// sinCos returns the sine and the cosine of x. It reduces the argument more precisely than Go does, which loses digits
+// near the multiples of pi/2.
+func sinCos(x float64) (sin, cos float64) {
+	const first, second = 0x1.921fb54442d18p0, 0x1.1a62633145c07p-54
+	const third = math.Pi/2 - first - second
+	switch a := math.Abs(x); {
+	case !isFinite(x):
+		return negativeNaN, negativeNaN
+	case a < math.Pi/4 || a > 1<<45:
+		return math.Sincos(x)
+	}
+	k := math.Round(x / first)
+	r := wide{hi: math.FMA(-k, first, x)}.add(wide{second, third}.mul(wide{hi: -k}))
+	sin, cos = math.Sincos(r.hi)
+	sin, cos = sin+r.lo*cos, cos-r.lo*sin
+	for range int64(k) & 3 {
+		sin, cos = cos, -sin
+	}
+	return sin, cos
+}
+
+func luaSin(x float64) float64 {
+	sin, _ := sinCos(x)
+	return sin
+}
+
+func luaCos(x float64) float64 {
+	_, cos := sinCos(x)
+	return cos
+}
+
+func luaTan(x float64) float64 {
+	sin, cos := sinCos(x)
+	return sin / cos
+}
