@@ -64,6 +64,7 @@ func New(opts Options) *Engine {
 	if opts.Idle <= 0 {
 		opts.Idle = DefaultIdle
 	}
+	configureTables()
 	e := &Engine{opts: opts}
 	e.functions.Store(&Functions{})
 	return e

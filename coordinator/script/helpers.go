@@ -189,9 +189,9 @@ func (m *vm) allocated(L *lua.LState) int {
 func (m *vm) length(L *lua.LState) int {
 	switch v := L.Get(1).(type) {
 	case lua.LString:
-		L.Push(integer(int64(len(v))))
+		L.Push(m.number(float64(len(v))))
 	case *lua.LTable:
-		L.Push(integer(int64(v.Len())))
+		L.Push(m.number(float64(v.Len())))
 	default:
 		m.failNamed(L, "attempt to get length of ", 'l', "", v)
 	}
@@ -215,7 +215,7 @@ func (m *vm) operator(event string) lua.LGFunction {
 		a, ok1 := toNumber(left)
 		b, ok2 := toNumber(right)
 		if ok1 && ok2 {
-			L.Push(numberValue(op(a, b)))
+			L.Push(m.number(op(a, b)))
 			return 1
 		}
 		fn := m.metamethod(L, left, metaName)
@@ -234,12 +234,19 @@ func (m *vm) operator(event string) lua.LGFunction {
 	}
 }
 
-// numberValue returns f as a value, without an allocation if it is a small integer.
-func numberValue(f float64) lua.LValue {
-	if i := int(f); f > 0 && f < float64(len(smallInts)) && float64(i) == f {
-		return smallInts[i]
+// numberBlock is how many numbers share one allocation.
+const numberBlock = 32
+
+// number returns f as a value. Like the virtual machine, it allocates numbers in blocks, but it keeps the sign of zero.
+func (m *vm) number(f float64) lua.LValue {
+	if len(m.numbers) == 0 {
+		m.numbers = make([]lua.LNumber, numberBlock)
 	}
-	return lua.LNumber(f)
+	slot := &m.numbers[0]
+	*slot, m.numbers = lua.LNumber(f), m.numbers[1:]
+	v := lua.LValue(lua.LNumber(0))
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(slot) // An interface is a type and a pointer to data.
+	return v
 }
 
 func (m *vm) negateString(L *lua.LState) int {

@@ -246,7 +246,7 @@ func (m *vm) baseTonumber(L *lua.LState) int {
 	base := m.optInt(L, 2, 10)
 	if base == 10 {
 		if f, ok := toNumber(m.checkAny(L, 1)); ok {
-			L.Push(lua.LNumber(f))
+			L.Push(m.number(f))
 			return 1
 		}
 		L.Push(lua.LNil)

@@ -40,7 +40,7 @@ func (m *vm) mathLibrary() *lua.LTable {
 		"mod":   m.mathTwo(luaFmod),
 		"pow":   m.mathTwo(luaPow),
 		"abs": func(L *lua.LState) int {
-			L.Push(numberValue(math.Abs(m.checkNumber(L, 1))))
+			L.Push(m.number(math.Abs(m.checkNumber(L, 1))))
 			return 1
 		},
 		"frexp":      m.mathFrexp,
@@ -73,7 +73,7 @@ func (m *vm) mathOne(fn func(float64) float64) lua.LGFunction {
 		if x == x { // NaN is returned as it is, with its sign.
 			x = fn(x)
 		}
-		L.Push(numberValue(x))
+		L.Push(m.number(x))
 		return 1
 	}
 }
@@ -81,7 +81,7 @@ func (m *vm) mathOne(fn func(float64) float64) lua.LGFunction {
 func (m *vm) mathTwo(fn func(a, b float64) float64) lua.LGFunction {
 	return func(L *lua.LState) int {
 		a := m.checkNumber(L, 1)
-		L.Push(lua.LNumber(fn(a, m.checkNumber(L, 2))))
+		L.Push(m.number(fn(a, m.checkNumber(L, 2))))
 		return 1
 	}
 }
@@ -119,7 +119,7 @@ func (m *vm) mathMax(L *lua.LState) int {
 			top = f
 		}
 	}
-	L.Push(lua.LNumber(top))
+	L.Push(m.number(top))
 	return 1
 }
 
@@ -130,7 +130,7 @@ func (m *vm) mathMin(L *lua.LState) int {
 			low = f
 		}
 	}
-	L.Push(lua.LNumber(low))
+	L.Push(m.number(low))
 	return 1
 }
 

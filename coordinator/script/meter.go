@@ -159,8 +159,9 @@ var _ context.Context = (*meter)(nil)
 // error when it is too much. The memory also counts as work, so that a script
 // leaves its event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
-	m.built += n
-	m.work(L, n/bytesPerWork)
+	if m.built += n; n >= bytesPerWork {
+		m.work(L, n/bytesPerWork)
+	}
 	if !m.meter.charge(n) {
 		m.stop(L)
 	}

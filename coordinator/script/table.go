@@ -2,6 +2,7 @@ package script
 
 import (
 	"reflect"
+	"sync"
 	"unsafe"
 
 	lua "github.com/yuin/gopher-lua"
@@ -20,7 +21,8 @@ var (
 // it is full (see minElementValue), so the length operator never has to look into the hash part.
 const maxArraySlots = 1 << 23
 
-func init() { lua.MaxArrayIndex = maxArraySlots }
+// configureTables applies maxArraySlots, which gopher-lua takes from a global variable.
+var configureTables = sync.OnceFunc(func() { lua.MaxArrayIndex = maxArraySlots })
 
 // fieldOffset returns the offset of a field of type F in the struct S. It panics if there is no such field.
 func fieldOffset[S, F any](name string) uintptr {

@@ -49,6 +49,7 @@ type vm struct {
 	}
 	host    *host // nil: it runs scripts, not functions
 	spoiled bool
+	numbers []lua.LNumber // the unused part of the current block, see number
 }
 
 type library map[string]lua.LGFunction
