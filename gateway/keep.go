@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -110,6 +112,9 @@ func (k *keeper) prepare(ctx context.Context, cfg *Config, epochs []uint64) (bro
 	})
 	if err == nil {
 		k.ancestors = k.read.Lineage
+		if modules := k.read.SkippedModules; len(modules) > 0 {
+			cmp.Or(k.g.log, slog.Default()).Warn("module data outside of keys is not loaded", "modules", modules)
+		}
 		err = k.readFunctions(cfg.Cluster != nil)
 	}
 	switch {

@@ -246,7 +246,7 @@ func TestImportFiles(t *testing.T) {
 		return b
 	}
 	try([]byte("hello"), 1, "neither an RDB file nor an AOF")
-	try(whole[:len(whole)-20], 1, "ends too early; the cluster is empty now")
+	try(whole[:len(whole)-20], 1, "ends too early; the cluster's data is unchanged")
 	try(aof("CONFIG SET requirepass mine"), 1, "writes nothing")
 	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was left out")
 	expectReply(t, node, "3", "INCR", "k")

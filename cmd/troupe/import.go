@@ -24,7 +24,8 @@ func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import SOURCE",
 		Short: "Move in from a Redis that keeps running, or from its files",
-		Long: "Makes the cluster a copy of SOURCE; what it had before is removed.\n\n" +
+		Long: "Makes the cluster a copy of SOURCE; what it had before is removed once all of SOURCE has been read. " +
+			"Meanwhile the node needs disk space for both.\n\n" +
 			"SOURCE is redis://[[user]:password@]host[:port] (rediss:// for TLS): a Redis, or any node of a Redis Cluster. " +
 			"The cluster copies its keys and then follows each change, as a replica does, also after this command has ended. " +
 			"Clients can read here meanwhile, and write after `troupe import switch`.\n\n" +
@@ -53,7 +54,8 @@ func importCommand() *cobra.Command {
 	}
 	add("status", (*importing).status, "Say how far the import is", "Says how far the import is. It ends with an error if that has failed.")
 	add("check", (*importing).check, "Read the source a second time, and compare every key",
-		"Reads the source a second time while it serves, and compares every key, value and expiry as of one moment. It ends with an error if any differs.")
+		"Reads every key, value and expiry from the source and from the cluster with ordinary read commands, while the source serves. "+
+			"It ends with an error if any differs.")
 	add("switch", (*importing).switchOver, "Stop writes at the source, and take them here",
 		"Pauses writes at the source, waits for the last of them, and lets clients write here. The source keeps its keys, and refuses writes from then on, so that none is lost there.")
 	add("stop", (*importing).stop, "Stop following, and leave the source as it is",
@@ -179,11 +181,25 @@ func (m *importing) fromServer(source string, confirm func() error) error {
 		copying = time.Now()
 		return importSentence(st)
 	})
+	if st.Phase == importer.Failed && st.Unchanged {
+		if _, stuck := m.ask("STOP"); stuck == nil {
+			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it accepts writes",
+				st.Source.Address, st.Problem)
+		}
+	}
 	if err == nil {
+		m.saySkipped(&st)
 		m.say("Copied %s keys in %.1f s. The cluster follows each change now, and clients can read here.", count(st.Keys), time.Since(m.began).Seconds())
 		m.say("Next: `troupe import check` compares the two, `troupe import switch` moves the writes here.")
 	}
 	return err
+}
+
+// saySkipped names the data of the source that is not imported, if there is any.
+func (m *importing) saySkipped(st *importer.Status) {
+	if st.Skipped != "" {
+		m.say("%s", st.Skipped)
+	}
 }
 
 // timeLeft is a sentence about work that began then, "" if there is nothing to say yet.
@@ -201,6 +217,8 @@ func importSentence(st *importer.Status) string {
 		return "No import is under way."
 	case st.Phase == importer.Failed:
 		return fmt.Sprintf("the import from %s has failed: %s\nBegin it again, or let clients write here with `troupe import stop`", from, st.Problem)
+	case st.Phase == importer.Connecting && st.Verified > 0:
+		return fmt.Sprintf("Receiving and verifying the snapshot of %s: %s keys.", from, count(st.Verified))
 	case st.Phase == importer.Connecting && st.Problem != "":
 		return "Trying again: " + st.Problem
 	case st.Phase == importer.Connecting:
@@ -219,6 +237,7 @@ func (m *importing) status() error {
 	if st.Phase == importer.Failed {
 		return errors.New(importSentence(&st))
 	}
+	m.saySkipped(&st)
 	if m.say("%s", importSentence(&st)); st.Syncs > 1 || st.Resumes > 0 {
 		m.say("Broken links that went on where they were: %d. Copies of all keys: %d.", st.Resumes, st.Syncs)
 	}
@@ -245,6 +264,9 @@ func (m *importing) check() error {
 		return errors.New("all keys are being copied again: check after that")
 	case c.Problem != "":
 		return errors.New("nothing was compared: " + c.Problem)
+	case c.Partial:
+		return fmt.Errorf("the check stopped after %s keys that differ; do not switch, but import again:\n  %s",
+			count(c.Differ), strings.Join(c.Examples, "\n  "))
 	case c.Differ > 0:
 		return fmt.Errorf("%s keys in %d slots differ; do not switch, but import again:\n  %s", count(c.Differ), c.Slots, strings.Join(c.Examples, "\n  "))
 	}

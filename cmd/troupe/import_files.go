@@ -42,6 +42,7 @@ func (m *importing) fromFiles(paths []string, confirm func() error) error {
 	if err != nil {
 		return err
 	}
+	m.saySkipped(&st)
 	what := count(st.Keys) + " keys"
 	if st.Applied > 0 {
 		what += " and " + count(st.Applied) + " commands"
@@ -62,13 +63,16 @@ func (m *importing) upload(in io.Reader, size int64) (st importer.Status, err er
 		n, err := in.Read(chunk)
 		if err = cmp.Or(context.Cause(m.ctx), err); err != nil && err != io.EOF {
 			_, stuck := m.ask("STOP")
-			return st, errors.Join(fmt.Errorf("nothing was imported: %w", err), stuck)
+			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stuck)
 		}
-		if st, err = m.ask("DATA", string(chunk[:n])); err != nil || n == 0 {
+		if st, err = m.ask("DATA", string(chunk[:n])); err != nil || st.Phase == importer.Done {
 			return st, err
 		}
-		sent += int64(n)
-		m.progress(fmt.Sprintf("Imported %d %%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))
+		if sent += int64(n); n == 0 {
+			m.progress(fmt.Sprintf("Loaded %s keys and %s commands.", count(st.Keys), count(st.Applied)))
+			continue
+		}
+		m.progress(fmt.Sprintf("Sent and verified %d %%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))
 	}
 }
 

@@ -97,6 +97,9 @@ func (w *watcher) notice(before, d *directory.Directory) {
 			w.cfg.Log.Warn(e.Say)
 		}
 	}
+	for _, text := range w.srv.Importer.TakeEvents() {
+		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Say: text, Short: "import"})
+	}
 	for _, m := range health.Sentinel(before, d) {
 		w.cfg.Announce(m.Channel, m.Text)
 	}

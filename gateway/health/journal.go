@@ -155,6 +155,14 @@ func (j *Journal) add(e Event) {
 	j.events, j.news = append(j.events, e), append(j.news, e)
 }
 
+// Record adds an event that the catalog's topology does not show.
+func (j *Journal) Record(e Event) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.add(e)
+	j.news = nil
+}
+
 // Latest returns the latest events, the latest first.
 func (j *Journal) Latest() []Event {
 	all := j.All()

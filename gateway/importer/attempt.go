@@ -20,11 +20,10 @@ type attempt struct {
 	job    *job
 	origin *origin
 	*survey
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	links   []*link
-	emptied sync.Once
-	losses  int64 // when it began, see lastLoss
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	links  []*link
+	losses int64 // when it began, see lastLoss
 
 	mu     sync.Mutex // is held while a state is published
 	loaded bool       // all links have been up
@@ -48,21 +47,48 @@ func runAttempt(j *job, o *origin) error {
 	defer j.attempt.Store(nil)
 	var all sync.WaitGroup
 	for _, l := range a.links {
-		all.Go(func() { a.cancel(l.run()) })
 		all.Go(func() { a.cancel(a.watch(l)) })
 	}
+	a.eachLink((*link).receive)
+	if a.ctx.Err() == nil {
+		a.install()
+	}
+	if a.ctx.Err() == nil {
+		a.eachLink((*link).run)
+	}
 	all.Wait()
+	for _, l := range a.links {
+		l.close()
+	}
 	return context.Cause(a.ctx)
 }
 
-// empty empties the cluster when the first snapshot comes. So its keys stay while the source cannot be had.
-func (a *attempt) empty(to *applier) error {
-	a.emptied.Do(func() {
-		if err := a.job.empty(a.ctx, to); err != nil {
-			a.cancel(err)
-		}
+// eachLink runs f for all links at the same time, and waits for them. The first error ends the attempt.
+func (a *attempt) eachLink(f func(*link) error) {
+	var all sync.WaitGroup
+	for _, l := range a.links {
+		all.Go(func() {
+			if err := f(l); err != nil {
+				a.cancel(err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// install replaces the cluster's data by the snapshots of all masters, which have been received and verified.
+func (a *attempt) install() {
+	var parts []*staged
+	for _, l := range a.links {
+		parts = append(parts, l.staged)
+	}
+	err := a.job.replaceData(a.ctx, parts, func() error {
+		a.eachLink((*link).load)
+		return context.Cause(a.ctx)
 	})
-	return context.Cause(a.ctx)
+	if err != nil {
+		a.cancel(err)
+	}
 }
 
 // turn notes that a link is up or, with an error, down.

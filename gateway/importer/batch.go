@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
 )
 
 const (
@@ -73,6 +74,10 @@ func (r *batches) next() (*batch, error) {
 		if rest[0] == '#' {
 			continue
 		}
+		text := rest[:n]
+		if older := translate(args); older != nil {
+			args, text = older, feed.AppendCommand(nil, string(older[0]), older[1:]...)
+		}
 		wanted, err := r.wants(args[0])
 		if err != nil {
 			return b, err
@@ -83,7 +88,7 @@ func (r *batches) next() (*batch, error) {
 		case engine.IsWord(args[0], "EXEC"):
 			open, at.transactions = false, at.transactions+1
 		case wanted:
-			b.text = append(b.text, rest[:n]...)
+			b.text = append(b.text, text...)
 			at.text, at.commands = len(b.text), at.commands+1
 		}
 		if !open {

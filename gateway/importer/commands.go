@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/session"
@@ -73,17 +74,28 @@ var ImportRow = command.Row{
 const (
 	errPort        reply.Error = "ERR Invalid master port"
 	errClusterPort reply.Error = "ERR REPLICAOF not allowed in cluster mode."
+	errSentinel    reply.Error = "ERR Sentinel cannot reconfigure this cluster, which handles its own failover."
 )
 
 func of(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
 
+// sentinelName matches the name that Sentinel gives the connection on which it reconfigures a server.
+var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
+
+// requester describes a client for the log and for cluster events.
+func requester(s *session.Session) string { return "user " + s.User.Name + " at " + s.Conn.Remote }
+
 func replicaof(s *session.Session, r *session.LocalCall) {
-	im := of(s)
+	im, client := of(s), requester(s)
 	port, ok := num.ParseInt(r.Args[2])
 	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
 	switch m := im.master(); {
 	case s.Port.Cluster:
 		r.Out.Error(errClusterPort)
+	case sentinelName.MatchString(s.Name):
+		// Sentinel may know this address from a Redis server that had it before.
+		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", client)
+		r.Out.Error(errSentinel)
 	case engine.IsWord(r.Args[1], "NO") && engine.IsWord(r.Args[2], "ONE"):
 		later(s, r, func() error { return im.replace("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
@@ -91,7 +103,7 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 	case m != nil && m.StateAt(s.Server) == session.MasterUp && m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
-		later(s, r, func() error { return im.follow(u) }, (*reply.Writer).OK)
+		later(s, r, func() error { return im.follow(u, client) }, (*reply.Writer).OK)
 	}
 }
 
@@ -110,9 +122,10 @@ func later(s *session.Session, r *session.LocalCall, work func() error, write fu
 // troupeImport replies with a Status as JSON.
 func troupeImport(s *session.Session, r *session.LocalCall) {
 	im, action, args := of(s), strings.ToLower(string(r.Args[2])), words.Clone(r.Args[3:])
+	client := requester(s)
 	var text []byte
 	later(s, r, func() error {
-		st, err := im.act(action, args)
+		st, err := im.act(action, args, client)
 		if err == nil {
 			text, err = json.Marshal(st)
 		}
@@ -120,7 +133,7 @@ func troupeImport(s *session.Session, r *session.LocalCall) {
 	}, func(w *reply.Writer) { w.Bulk(text) })
 }
 
-func (im *Importer) act(action string, args [][]byte) (Status, error) {
+func (im *Importer) act(action string, args [][]byte, client string) (Status, error) {
 	switch {
 	case len(args) == 1 && action == "data":
 		return im.receive(args[0])
@@ -136,10 +149,10 @@ func (im *Importer) act(action string, args [][]byte) (Status, error) {
 		if action == "look" {
 			return Status{Phase: None, Source: v.Source}, nil
 		}
-		return Status{Phase: Connecting, Source: v.Source}, im.follow(u)
+		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, client)
 	case len(args) > 0:
 	case action == "files":
-		return Status{Phase: Connecting}, im.follow(nil)
+		return Status{Phase: Connecting}, im.follow(nil, client)
 	case action == askStop:
 		return Status{Phase: None}, im.replace("")
 	case action == askStatus, action == askCheck, action == askSwitch:

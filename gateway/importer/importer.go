@@ -25,6 +25,8 @@ import (
 const (
 	// catalogWait is how long the catalog and the nodes have to take a setting: longer than an election takes.
 	catalogWait = 15 * time.Second
+	// rollbackWait is how long a request to stop waits for the node that runs the import to restore the previous data.
+	rollbackWait = 10 * time.Minute
 	// lookAgain is the pause between two looks at something that is about to happen.
 	lookAgain = time.Millisecond
 )
@@ -46,7 +48,8 @@ type Importer struct {
 	changed chan struct{}
 	running sync.WaitGroup
 	job     atomic.Pointer[job] // the last one
-	follows bool                // as of the last Changed
+	follows *session.Master     // as of the last Changed
+	events  eventQueue
 }
 
 // New returns the Importer of a node whose streams to other nodes are not open yet. Stop must follow.
@@ -80,10 +83,11 @@ func (im *Importer) Stop() {
 // Changed tells that settings have changed. It does not block, and calls must not overlap.
 func (im *Importer) Changed() {
 	m := im.master()
-	if m != nil && (!im.follows || m.State == session.MasterLoading) {
+	if m != nil && (im.follows == nil || m.State == session.MasterLoading) {
 		session.Demote(im.Server)
 	}
-	im.follows = m != nil
+	im.announce(im.follows, m)
+	im.follows = m
 	select {
 	case im.changed <- struct{}{}:
 	default:
@@ -140,12 +144,13 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 }
 
 // follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
-func (im *Importer) follow(u *url.URL) error {
+// client describes who asked for it.
+func (im *Importer) follow(u *url.URL, client string) error {
 	d := im.Server.Env.Where.Load()
 	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofRow.Number) }) {
 		return saga.ErrOlder
 	}
-	m := session.Master{ID: nonce(), Node: d.Self, Host: "files"}
+	m := session.Master{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: client}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has checked it
@@ -162,7 +167,15 @@ func (im *Importer) replace(master string) error {
 	if im.master() == nil && master == "" {
 		return nil
 	}
-	_, _ = im.ask(askStop) // a node that does not answer stops when it learns of the setting, or its lease ends
+	// A node that does not answer stops when it learns of the setting, or its lease ends. But one that is stopped while
+	// it loads restores the previous data first, which can take longer than a peer waits for an answer.
+	ctx, cancel := context.WithTimeout(im.ctx, rollbackWait)
+	defer cancel()
+	_ = until(ctx, func() bool {
+		_, err := im.ask(askStop)
+		m := im.master()
+		return err == nil || m == nil || m.State != session.MasterLoading || m.Orphaned(im.Server) || im.Server.Fenced()
+	})
 	return im.set(im.ctx, settings.Master, master)
 }
 

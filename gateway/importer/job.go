@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -40,6 +39,7 @@ type job struct {
 
 func newJob(im *Importer, m *session.Master) *job {
 	j := &job{Importer: im, master: m, ended: make(chan struct{}), status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
+	j.status.Unchanged = m.State != session.MasterLoading
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
@@ -117,7 +117,7 @@ func (j *job) interrupted(err error) {
 		if s.Problem != err.Error() {
 			j.Log.Warn("the import is interrupted", "source", s.Source.Address, "why", err)
 		}
-		s.Phase, s.Problem = Connecting, err.Error()
+		s.Phase, s.Problem, s.Verified = Connecting, err.Error(), 0
 	})
 }
 
@@ -142,15 +142,4 @@ func (j *job) wanted(ctx context.Context) error {
 		return errStopped
 	}
 	return context.Cause(ctx)
-}
-
-// empty removes all keys and libraries of the cluster, whose clients hear LOADING from then on.
-func (j *job) empty(ctx context.Context, to *applier) error {
-	if err := j.publish(ctx, session.MasterLoading); err != nil {
-		return err
-	}
-	j.note(func(s *Status) {
-		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes}
-	})
-	return cmp.Or(to.do("FLUSHALL"), to.do("FUNCTION", []byte("FLUSH")))
 }

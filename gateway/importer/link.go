@@ -2,7 +2,9 @@ package importer
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"strconv"
@@ -26,6 +28,12 @@ type link struct {
 	*attempt
 	addr   string
 	to     *applier
+	staged *staged // the master's snapshot
+	// server is the connection that brought the snapshot, and stream what follows the snapshot on it.
+	server        *server
+	stream        io.Reader
+	stopKeepAlive context.CancelFunc
+
 	id     atomic.Value // a string: the replication ID of its stream
 	offset atomic.Int64 // up to where that was carried out
 	limit  atomic.Int64 // the offset at which it waits, for a check
@@ -33,19 +41,56 @@ type link struct {
 	up     bool         // guarded by the attempt's mutex
 }
 
-// run returns when the link cannot go on from where it is.
-func (l *link) run() (err error) {
-	if l.to, err = newApplier(l.job, l.addr); err != nil {
+// receive asks the master for a snapshot, and stages and verifies it.
+func (l *link) receive() (err error) {
+	if l.staged, err = newStaged(l.job); err != nil {
 		return err
 	}
-	defer l.to.close()
-	s, at, _, err := l.origin.psync(l.ctx, l.addr, fromScratch, false)
+	s, at, _, err := l.origin.psync(l.ctx, l.addr, fromScratch)
 	if err != nil {
 		return err
 	}
+	l.server = s
 	l.id.Store(at.id)
 	l.offset.Store(at.offset)
-	in, err := s.snapshot(l.load)
+	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) { return l.staged.verify(l.staged.record(in)) })
+	var lost broken
+	if errors.As(err, &lost) {
+		return fmt.Errorf("%w before its snapshot was complete; its log has the reason, which is often a failed "+
+			"background save or the client-output-buffer-limit for replicas", lost)
+	}
+	if err != nil {
+		return err
+	}
+	var ctx context.Context
+	ctx, l.stopKeepAlive = context.WithCancel(l.ctx)
+	go s.keepAlive(ctx)
+	return nil
+}
+
+// load adds the staged snapshot to the cluster.
+func (l *link) load() (err error) {
+	if l.to, err = newApplier(l.job, l.addr); err != nil {
+		return err
+	}
+	_, err = load(l.ctx, l.to, l.staged.replay(), l.leads())
+	return err
+}
+
+func (l *link) close() {
+	if l.staged != nil {
+		l.staged.close()
+	}
+	if l.to != nil {
+		l.to.close()
+	}
+}
+
+// run follows the master's stream. It returns when the link cannot go on from where it is.
+func (l *link) run() (err error) {
+	l.staged.close()
+	l.stopKeepAlive()
+	s, in := l.server, l.stream
 	for err == nil {
 		err = l.follow(s, in)
 		if s.close(); errors.As(err, &broken{}) && l.ctx.Err() == nil {
@@ -57,13 +102,6 @@ func (l *link) run() (err error) {
 	return err
 }
 
-func (l *link) load(in io.Reader) (*rdb.Summary, error) {
-	if err := l.empty(l.to); err != nil {
-		return nil, err
-	}
-	return load(l.ctx, l.to, in, l.leads())
-}
-
 // leads tells whether this link brings the libraries of functions, which all masters of a Redis Cluster have.
 func (l *link) leads() bool { return l == l.links[0] }
 
@@ -73,8 +111,9 @@ func (l *link) resume(why error) (*server, error) {
 		return nil, err
 	}
 	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
-		s, at, full, err := l.origin.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()}, false)
+		s, at, full, err := l.origin.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()})
 		if full {
+			s.close()
 			return nil, errLapsed
 		}
 		if err == nil {

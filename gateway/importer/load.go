@@ -46,21 +46,27 @@ func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, e
 // load adds the keys of a snapshot to the cluster and, with functions, its libraries. It selects the database in which the
 // commands behind the snapshot begin.
 func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.Summary, error) {
-	sum, err := loadKeys(ctx, to.job, in)
-	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &broken{}) {
-		return nil, fatal{err}
-	}
-	if err == nil && functions && len(sum.Libraries) > 0 {
-		err = to.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(sum.Libraries), []byte("REPLACE"))
+	sum, err := loadKeys(ctx, to.job, in, true)
+	if err == nil && functions {
+		err = to.addLibraries(sum.Libraries)
 	}
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
 		err = to.do("SELECT", num.AppendInt(nil, int64(max(db, 0))))
 	}
-	return sum, err
+	return sum, fatalIfMalformed(err)
 }
 
-func loadKeys(ctx context.Context, j *job, in io.Reader) (*rdb.Summary, error) {
+func (a *applier) addLibraries(codes []string) error {
+	if len(codes) == 0 {
+		return nil
+	}
+	return a.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(codes), []byte("REPLACE"))
+}
+
+// loadKeys adds the keys of an RDB file to the cluster. If incoming is set, the keys are the source's: they count as
+// progress and must fit into maxmemory.
+func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Summary, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var queues [loaders]chan func() error // each shard's batches go through one, in their order
@@ -76,10 +82,12 @@ func loadKeys(ctx context.Context, j *job, in io.Reader) (*rdb.Summary, error) {
 		})
 	}
 	o := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
-		queues[index%loaders] <- func() error { return give(ctx, j, index, ops) }
+		queues[index%loaders] <- func() error { return give(ctx, j, index, ops, incoming) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
-	o.Progress = func(keys int) { j.note(func(s *Status) { s.Keys += int64(keys) }) }
+	if incoming {
+		o.Progress = func(keys int) { j.note(func(s *Status) { s.Keys += int64(keys) }) }
+	}
 	sum, err := rdb.Read(in, o)
 	for _, q := range queues {
 		close(q)
@@ -90,13 +98,14 @@ func loadKeys(ctx context.Context, j *job, in io.Reader) (*rdb.Summary, error) {
 
 var errNoRoom = fatal{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
 
-// give gives a shard operations.
-func give(ctx context.Context, j *job, index int, ops []byte) error {
+// give gives a shard operations. With mustFit it fails if the shard's node has reached maxmemory.
+func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
 	if err := j.wanted(ctx); err != nil {
 		return err
 	}
 	srv := j.Server
-	if owner := srv.Env.Shards[index].Owner(); owner == 0 && srv.Scarce(command.DenyOOM) != "" || owner != 0 && !session.HasRoom(srv, owner) {
+	if owner := srv.Env.Shards[index].Owner(); mustFit &&
+		(owner == 0 && srv.Scarce(command.DenyOOM) != "" || owner != 0 && !session.HasRoom(srv, owner)) {
 		return errNoRoom
 	}
 	if why := srv.Scarce(command.Write); why != "" {

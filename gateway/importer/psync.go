@@ -12,21 +12,24 @@ import (
 	"github.com/troupedb/troupe/shard/rdb"
 )
 
+// valkeyVersion is the newest Valkey whose snapshots can be read. Without it Valkey writes an old format, and closes the
+// connection without a reason when a key does not fit that format.
+const valkeyVersion = "9.1.0"
+
 // fromScratch is the position of a replica that has nothing.
 var fromScratch = position{"?", -2}
 
 // psync connects to a master as a replica that has its stream up to a position. If the master cannot go on from there, full is
-// true, and a snapshot comes that is exact at the returned position. With snapshotOnly no stream needs to follow.
-func (o *origin) psync(ctx context.Context, addr string, has position, snapshotOnly bool) (s *server, at position, full bool, err error) {
+// true, and a snapshot comes that is exact at the returned position.
+func (o *origin) psync(ctx context.Context, addr string, has position) (s *server, at position, full bool, err error) {
 	if s, err = o.dial(ctx, addr); err != nil {
 		return nil, at, false, err
 	}
 	// Old servers refuse options that they do not know, and a broken link shows with PSYNC.
-	_, _ = s.do("REPLCONF", "listening-port", strconv.Itoa(o.srv.Ports.Plain.Number))
+	// No listening-port is announced. Sentinel learns of replicas from the master's INFO, and would otherwise connect to
+	// the cluster and make it a replica again after the switch, which discards every write since then.
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
-	if snapshotOnly {
-		_, _ = s.do("REPLCONF", "rdb-only", "1")
-	}
+	_, _ = s.do("REPLCONF", "version", valkeyVersion)
 	s.timeout = o.srv.Limits.Load().Timeout
 	text, err := s.do("PSYNC", has.id, strconv.FormatInt(has.offset+1, 10))
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && has != fromScratch {
@@ -37,6 +40,16 @@ func (o *origin) psync(ctx context.Context, addr string, has position, snapshotO
 		return nil, at, false, cmp.Or(err, fmt.Errorf("%s answers PSYNC with %.80q", addr, text))
 	}
 	return s, at, true, nil
+}
+
+// keepAlive sends empty lines until ctx ends, because a master drops a replica that is silent for repl-timeout. An
+// acknowledgement would be wrong before the snapshot has been loaded.
+func (s *server) keepAlive(ctx context.Context) {
+	for sleep(ctx, ackEvery) == nil {
+		if _, err := s.socket.Write([]byte{'\n'}); err != nil {
+			return
+		}
+	}
 }
 
 // snapshot waits for the master's snapshot, has read read it, and returns the stream behind it.

@@ -30,6 +30,12 @@ type Status struct {
 	Syncs   int    `json:"syncs"`             // how often all keys were copied
 	Resumes int    `json:"resumes"`           // how often a broken link has gone on where it was
 	Check   *Check `json:"check,omitempty"`   // the last one
+	// Verified is how many keys have been received and decoded, while the cluster still has its previous data.
+	Verified int64 `json:"verified,omitempty"`
+	// Unchanged is set while the cluster has the data that it had before the import.
+	Unchanged bool `json:"unchanged,omitempty"`
+	// Skipped names data of the source that is not imported.
+	Skipped string `json:"skipped,omitempty"`
 	// PauseMillis is for how long neither side took writes at the switch.
 	PauseMillis float64 `json:"pause_ms,omitempty"`
 	// Note is what a person should know about an import that is done.
@@ -53,6 +59,7 @@ type Check struct {
 	Keys     int64    `json:"keys"`              // of the source that were compared
 	Differ   int64    `json:"differ"`            // keys; libraries of functions count as one
 	Slots    int      `json:"slots"`             // that have such keys
+	Partial  bool     `json:"partial,omitempty"` // it stopped early, because so many keys differ
 	Examples []string `json:"examples,omitempty"`
 }
 

@@ -81,13 +81,17 @@ func (v *survey) add(about map[string]string, table *command.Table) {
 // info returns the fields of a section of INFO.
 func (s *server) info(section string) (map[string]string, error) {
 	text, err := s.do("INFO", section)
+	return parseInfo(text), err
+}
+
+func parseInfo(text string) map[string]string {
 	fields := map[string]string{}
 	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			fields[name] = value
 		}
 	}
-	return fields, err
+	return fields
 }
 
 // position is a place in a server's replication stream.

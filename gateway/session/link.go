@@ -104,6 +104,8 @@ type Master struct {
 	Host  string           `json:"host"`
 	Port  int              `json:"port"`
 	State MasterState      `json:"-"` // as its node has said last
+	// RequestedBy describes the client that started the import.
+	RequestedBy string `json:"requested_by"`
 }
 
 // Address returns the master's host and port, or "files".
@@ -143,6 +145,8 @@ type Importer interface {
 	Offset() int64
 	// Figures returns how the import is, nil if there is none.
 	Figures() *figures.Import
+	// TakeEvents returns the cluster events that imports have caused since the last call, the oldest first.
+	TakeEvents() []string
 }
 
 const (

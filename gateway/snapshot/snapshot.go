@@ -80,20 +80,10 @@ func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error
 	return x.retry(ctx, askStream)
 }
 
-// TakeWhen is like Take, but lets the caller choose the moment and makes only one attempt. Once all keys are copied it
-// calls ready repeatedly, and the moment follows soon after ready has returned true.
-func (x *Service) TakeWhen(ctx context.Context, ready func() bool) (*Snapshot, error) {
-	snap, sources, err := x.attempt(ctx, askSnapshot, ready)
-	if err == nil {
-		sources.Close()
-	}
-	return snap, err
-}
-
 func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	for attempts, stalled := 1, 0; ; attempts++ {
 		layout := x.srv.Env.Where.Load().Layout()
-		snap, sources, err := x.attempt(ctx, begin, nil)
+		snap, sources, err := x.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
 			return snap, sources, err
 		}
@@ -111,8 +101,8 @@ func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources
 	}
 }
 
-// attempt makes one attempt at a snapshot. ready may be nil.
-func (x *Service) attempt(ctx context.Context, begin request, ready func() bool) (*Snapshot, *Sources, error) {
+// attempt makes one attempt at a snapshot.
+func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	d := x.srv.Env.Where.Load()
 	s := &Sources{x: x, name: newName(), where: d, nodes: append(x.srv.Others(), d.Self)}
 	if begin == askSnapshot { // A node without shards only contributes published messages, and only to the feeds.
@@ -127,7 +117,7 @@ func (x *Service) attempt(ctx context.Context, begin request, ready func() bool)
 	}
 	snap := &Snapshot{Keys: keys, x: x}
 	if _, err = s.ask(ctx, begin); err == nil {
-		err = s.copyAll(ctx, snap, ready)
+		err = s.copyAll(ctx, snap)
 	}
 	if err == nil {
 		err = s.readMoment(ctx, snap)
@@ -168,7 +158,7 @@ func (s *Sources) readMoment(ctx context.Context, snap *Snapshot) error {
 	return nil
 }
 
-func (s *Sources) copyAll(ctx context.Context, snap *Snapshot, ready func() bool) error {
+func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	into := snap.Keys
 	for {
 		before := into.Size()
@@ -176,7 +166,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot, ready func() bool
 		if err != nil {
 			return err
 		}
-		if passed && (ready == nil || ready()) {
+		if passed {
 			break
 		}
 		if into.Size()-before < walkChunk/2 {

@@ -62,20 +62,3 @@ func Delivered(s *Stream, key []byte, changed []feed.Part, tell func(name string
 		}
 	}
 }
-
-// Replicated calls f with those parts of s that Redis keeps equal on its replicas. It does not do so with counts of reads and
-// deliveries, their times, and consumers that have nothing pending.
-func Replicated(s *Stream, f func(name, val []byte)) {
-	s.Parts(nil, func(name, val []byte) bool {
-		switch p, _ := parsePart(name); {
-		case p.kind != partGroup:
-			f(name, val)
-		case p.of == groupItself:
-			f(name, s.groups.find(p.group).last.pack(nil))
-		case p.of == groupPending:
-			v := values{rest: val}
-			f(name, v.text())
-		}
-		return true
-	})
-}

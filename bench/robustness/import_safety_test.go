@@ -1,0 +1,183 @@
+package robustness
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/importer"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+// runLines sends commands that are separated by "|".
+func runLines(t *testing.T, addr, lines string) {
+	t.Helper()
+	for line := range strings.SplitSeq(lines, "|") {
+		must(t, addr, strings.Fields(line)...)
+	}
+}
+
+// startNodeWithData starts a node with keys and a library. unchanged checks that it has just those, and accepts writes.
+func startNodeWithData(t *testing.T) (node string, unchanged func()) {
+	node = target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b")
+	must(t, node, "FUNCTION", "LOAD", library)
+	before := fmt.Sprint(contents(t, node))
+	return node, func() {
+		t.Helper()
+		if after := fmt.Sprint(contents(t, node)); after != before {
+			t.Errorf("the node had\n%s\nand has\n%s", before, after)
+		}
+		must(t, node, "SET", "old", "1", "KEEPTTL")
+	}
+}
+
+// TestImportKeepsScoresAcrossEncodings also expects the check to find a score that was changed on the way.
+func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, "--zset-max-listpack-entries", "512").Addr
+	must(t, source, "EVAL", `for i = 1, 600 do
+		if i <= 200 then redis.call('ZADD', 'board', i, 'm'..i) end
+		redis.call('ZADD', 'z', i, 'm'..i) redis.call('RPUSH', 'l', i) redis.call('HSET', 'h', i, i) redis.call('SADD', 's', i)
+		redis.call('XADD', 'x', i, 'a', i) redis.call('XADD', 'p', i, 'a', i)
+	end`, "0")
+	runLines(t, source, "SETRANGE text 200000 a|XGROUP CREATE p g 0|XREADGROUP GROUP g a STREAMS p >")
+	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	expectReply(t, node, `"129"`, "ZSCORE", "board", "m129")
+	troupeImport(t, node, 0, "All 8 keys are equal", "check")
+	// Each of these keeps the size of its value, and changes a page other than the first.
+	runLines(t, node, "CONFIG SET replica-read-only no|ZADD board 128 m129|ZADD z 599.5 m600|LSET l -1 x|HSET h 600 x|"+
+		"SREM s 600|SADD s 601|SETRANGE text 200000 b|XCLAIM p g b 0 600|DEL x")
+	must(t, node, "EVAL", "for i = 1, 600 do redis.call('XADD', KEYS[1], i, 'a', math.min(i, 599)) end", "1", "x")
+	troupeImport(t, node, 1, "8 keys in 8 slots differ", "check")
+}
+
+// TestFailedImportKeepsData tries sources that fail while they are read, and sources that fail while they are loaded.
+func TestFailedImportKeepsData(t *testing.T) {
+	t.Parallel()
+	node, unchanged := startNodeWithData(t)
+	dir := t.TempDir()
+	source := startRedis(t, "--dir", dir, "--databases", "20").Addr
+	runLines(t, source, "DEBUG POPULATE 3000 key 1000|SAVE")
+	file := filepath.Join(dir, "dump.rdb")
+	whole, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for says, content := range map[string][]byte{
+		"ends too early": whole[:len(whole)/2],
+		"checksum":       bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
+		"does not have":  append(bytes.Clone(whole), wire.Command([]byte("JSON.SET"), []byte("k"))...),
+		"WRONGTYPE":      append(bytes.Clone(whole), wire.Command([]byte("LPOP"), []byte("key:1"))...),
+	} {
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		troupeImport(t, node, 1, says, file, "--yes")
+		unchanged()
+	}
+
+	runLines(t, node, "CONFIG SET maxmemory 2mb")
+	troupeImport(t, node, 1, "do not fit into maxmemory", "redis://"+source, "--yes")
+	runLines(t, node, "CONFIG SET maxmemory 0")
+	unchanged()
+
+	// A repeated full sync that cannot be read leaves the data of the first one.
+	troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+	if _, err := pipeline(dial(t, source), []string{"MULTI"}, []string{"DEBUG", "CHANGE-REPL-ID"},
+		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
+		t.Fatal(err)
+	}
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	troupeImport(t, node, 1, "database 19", "status")
+	expectReply(t, node, "3000", "DBSIZE")
+}
+
+// TestImportNamesUnsupportedData expects the key and the reason, while the cluster keeps its data.
+func TestImportNamesUnsupportedData(t *testing.T) {
+	t.Parallel()
+	fieldExpiry := [2]string{"HSET k f v|HEXPIRE k 90000 FIELDS 1 f", "a hash whose fields expire"}
+	for name, cases := range map[string][][2]string{
+		"Valkey9.1": {fieldExpiry},
+		"Redis8.8": {
+			fieldExpiry, {"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
+			{"XADD k IDMP p i * a 1", "a stream with idempotent producers"},
+			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1", "a stream with entries that XNACK"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source := migrationSources[name](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "no", "--hz", "100").Addr
+			node, unchanged := startNodeWithData(t)
+			for _, c := range cases {
+				runLines(t, source, "FLUSHALL|SET plain 1|"+c[0])
+				troupeImport(t, node, 1, `key "k" of database 0: `+c[1], "redis://"+source, "--yes")
+				unchanged()
+			}
+		})
+	}
+}
+
+// startSentinel runs a Sentinel that watches a master under the name "m". more are further lines of its configuration.
+func startSentinel(t *testing.T, master, more string) string {
+	host, port, _ := net.SplitHostPort(master)
+	file := filepath.Join(t.TempDir(), "sentinel.conf")
+	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nsentinel monitor m %s %s 1\n%s", host, port, more), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	addr := target.StartRedis(t, file, "--sentinel").Addr
+	runLines(t, addr, "SENTINEL DEBUG INFO-PERIOD 100 PUBLISH-PERIOD 100")
+	return addr
+}
+
+func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
+	t.Parallel()
+	console := fmt.Sprint(freePorts(t, 1)[0])
+	server, source := startNode(t, "--console-port", console), startRedis(t).Addr
+	node := server.Addr
+	host, port, _ := net.SplitHostPort(node)
+	sentinel := startSentinel(t, source, "")
+	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	patiently(t, "Sentinel's look at the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
+	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) == port {
+		t.Error("Sentinel has discovered the node")
+	}
+	expectReply(t, sentinel, "NOGOODSLAVE", "SENTINEL", "FAILOVER", "m")
+	troupeImport(t, node, 0, "pause of writes", "switch")
+	must(t, node, "SET", "new", "1")
+
+	// This Sentinel knows the address, as it would if a replica had run there before.
+	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
+	patiently(t, "Sentinel's attempt", func() bool {
+		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") || infoField(t, node, "role") != "master"
+	})
+	expectReply(t, node, "2", "INCR", "new")
+
+	if log := server.Log(); !strings.Contains(log, "replacing all data") || !strings.Contains(log, "user default at 127.0.0.1") {
+		t.Errorf("the log does not say who replaced the data:\n%s", log)
+	}
+	patiently(t, "a cluster event", func() bool {
+		answer, err := http.Get("http://127.0.0.1:" + console + "/view")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		view, _ := io.ReadAll(answer.Body)
+		return bytes.Contains(view, []byte("All data is being replaced by that of "+source))
+	})
+}
+
+func TestRestoreStaysWithinMaxmemory(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t, "--maxmemory", "20mb").Addr, startRedis(t).Addr
+	runLines(t, source, "SETRANGE large 30000000 a|SETRANGE small 3000000 a")
+	expectReply(t, node, "OOM", "RESTORE", "k", "0", string(must(t, source, "DUMP", "large").Text))
+	expectReply(t, node, "OK", "RESTORE", "k", "0", string(must(t, source, "DUMP", "small").Text))
+}

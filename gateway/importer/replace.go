@@ -1,0 +1,177 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+// The cluster's data is replaced in three steps. The replacement is received into temporary files and decoded to its
+// end, which changes nothing. Then a snapshot of the existing data is taken. Only then is the cluster emptied and
+// loaded. If that fails, for example because a command of an AOF fails, the snapshot is loaded back.
+
+// staged is replacement data in a temporary file.
+type staged struct {
+	job     *job
+	file    *os.File
+	keys    int
+	memory  int64    // a low estimate of the bytes that this node's shards will take
+	modules []string // whose data outside of keys is left out
+}
+
+func newStaged(j *job) (*staged, error) {
+	file, err := dump.TempFile(j.Server.Config.Value("dir"))
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
+	}
+	return &staged{job: j, file: file}, nil
+}
+
+func (s *staged) close() { s.file.Close() }
+
+// record returns a reader that copies everything it reads from in to the file.
+func (s *staged) record(in io.Reader) io.Reader { return io.TeeReader(in, s.file) }
+
+// replay returns a reader of what was recorded.
+func (s *staged) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
+
+// verify decodes an RDB file to its end and discards the keys.
+func (s *staged) verify(in io.Reader) (*rdb.Summary, error) {
+	srv := s.job.Server
+	o := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	o.Strict, o.MaxValue = true, o.Config.MaxMemory
+	o.Progress = func(keys int) { s.job.note(func(st *Status) { st.Verified += int64(keys) }) }
+	sum, err := rdb.Read(in, o)
+	if err != nil {
+		return nil, fatalIfMalformed(err)
+	}
+	s.keys += sum.Keys
+	s.modules = append(s.modules, sum.SkippedModules...)
+	for i, bytes := range sum.Memory {
+		if srv.Env.Shards[i].Owner() == 0 {
+			s.memory += bytes
+		}
+	}
+	return sum, nil
+}
+
+// replaceData replaces all keys and function libraries by what fill loads from the verified parts. If it fails, the
+// cluster has its previous data, unless the error says otherwise.
+func (j *job) replaceData(ctx context.Context, parts []*staged, fill func() error) error {
+	if err := j.admit(parts); err != nil {
+		return err
+	}
+	if m := j.Importer.master(); m != nil && m.State == session.MasterLoading {
+		// An earlier attempt was cut short, so what the cluster has is not worth keeping.
+		return j.emptyAndFill(ctx, fill)
+	}
+	previous, err := j.Snapshots.Take(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
+	}
+	defer previous.Close()
+	unchanged := j.report().Unchanged
+	if err = j.emptyAndFill(ctx, fill); err == nil {
+		return nil
+	}
+	if failed := j.rollBack(previous); failed != nil {
+		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", failed)
+		return fmt.Errorf("%w; the previous data could not be restored: %v", err, failed)
+	}
+	j.Log.Warn("import failed, previous data restored", "source", j.master.Address(), "error", err)
+	j.note(func(s *Status) { s.Unchanged = unchanged })
+	return err
+}
+
+// admit refuses data that cannot fit into this node, and reports what will be left out.
+func (j *job) admit(parts []*staged) error {
+	var keys int
+	var memory int64
+	var modules []string
+	for _, p := range parts {
+		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
+	}
+	if limit := j.Server.Env.Config.Load().MaxMemory; limit > 0 && memory > limit {
+		return errNoRoom
+	}
+	if slices.Sort(modules); len(modules) > 0 {
+		names := strings.Join(slices.Compact(modules), ", ")
+		j.Log.Warn("module data outside of keys is not imported", "modules", names)
+		j.note(func(s *Status) {
+			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " + names + "."
+		})
+	}
+	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
+	return nil
+}
+
+func (j *job) emptyAndFill(ctx context.Context, fill func() error) error {
+	if err := j.publish(ctx, session.MasterLoading); err != nil {
+		return err
+	}
+	j.note(func(s *Status) {
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped}
+	})
+	if err := j.empty(nil); err != nil {
+		return err
+	}
+	return fill()
+}
+
+// empty removes all keys, and replaces the function libraries by the given ones.
+func (j *job) empty(libraries []string) error {
+	to, err := newApplier(j, "import:0")
+	if err != nil {
+		return err
+	}
+	defer to.close()
+	if err := cmp.Or(to.do("FLUSHALL", []byte("SYNC")), to.do("FUNCTION", []byte("FLUSH"))); err != nil {
+		return err
+	}
+	return to.addLibraries(libraries)
+}
+
+// rollBack loads the data that the cluster had. It uses the node's context, because it must also run when the job has
+// been stopped.
+func (j *job) rollBack(previous *snapshot.Snapshot) error {
+	ctx := j.Importer.ctx
+	if err := j.publish(ctx, session.MasterLoading); err != nil {
+		return err
+	}
+	if err := j.empty(previous.Libraries); err != nil {
+		return err
+	}
+	in, out := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		_, err := previous.WriteRDB(ctx, out, snapshot.WriteOptions{})
+		out.CloseWithError(err)
+	}()
+	// The keys are not checked against maxmemory, because a full cache has as many as just exceed it.
+	_, err := loadKeys(ctx, j, in, false)
+	in.Close()
+	if <-written; err != nil {
+		return err
+	}
+	return j.publish(ctx, session.MasterDown)
+}
+
+// fatalIfMalformed marks an error as fatal if the input itself is at fault, and not the connection that carried it.
+func fatalIfMalformed(err error) error {
+	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &broken{}) {
+		return fatal{err}
+	}
+	return err
+}
