@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -81,7 +82,7 @@ func (n *Coordinators) NewGrouper() *Grouper {
 // returns false, and does nothing, if the call is to run by itself.
 func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	k := g.kind(call)
-	if k == ungrouped || size(call) > maxGroupCall || !g.n.whole() {
+	if k == ungrouped || size(call) > maxGroupCall || call.Allowance == engine.Probation || !g.n.whole() {
 		return false
 	}
 	of := &g.kinds[k]

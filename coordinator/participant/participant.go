@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // participant is a saga's part on this node. What is guarded by its stripe's mutex is changed
@@ -33,6 +34,7 @@ type round struct {
 	task    engine.Task    // scratch of who is inside
 	marks   []mark         // where the replies of each task end that did not wait
 	result  engine.TaskResult
+	budget  reply.Budget // what remains of the limit on the round's replies
 }
 
 // vote is how a participant stands to the decision.
@@ -81,6 +83,7 @@ func (p *participant) begin(o *engine.Order) []engine.Work {
 	}
 	p.state, p.number, p.heard = running, o.Round, o.Now
 	p.inside, p.pending, p.late, p.marks, p.result = true, len(work), nil, p.marks[:0], engine.Ran
+	p.budget = reply.Budget{}
 	if p.confirms = p.prepared; len(o.Prepare) > 0 {
 		p.prepared, p.undecided = true, append(p.undecided[:0], o.Prepare...)
 	}
@@ -91,7 +94,7 @@ func (p *participant) begin(o *engine.Order) []engine.Work {
 // collect takes the result of a task that has been handed out.
 func (p *participant) collect(t *engine.Task) {
 	if t.Result != engine.Waiting {
-		p.answer.Out, p.answer.Ends = t.Out, t.Ends
+		p.answer.Out, p.answer.Ends, p.budget = t.Out, t.Ends, t.Budget
 		p.count(t)
 	}
 	p.marks = append(p.marks, mark{len(p.answer.Out), len(p.answer.Ends)})
@@ -120,6 +123,8 @@ func (p *participant) complete() *engine.Answer {
 		return &p.answer
 	case engine.Failed:
 		p.answer.Kind = engine.AnswerFailed
+	case engine.TooLarge:
+		p.answer.Kind, p.answer.Out, p.answer.Ends = engine.AnswerTooLarge, nil, nil
 	case engine.Doubtful:
 		p.answer.Kind = engine.AnswerDoubt
 	default:

@@ -172,7 +172,8 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.Order, work 
 		*t = engine.Task{
 			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
 			First: o.Round == 1 || !p.has(w.Shard), Proto: o.Proto, Shares: o.Shares, Mute: o.Mute,
-			Done: n.done, Outcome: engine.Outcome{Out: p.answer.Out, Ends: p.answer.Ends},
+			Allowance: o.Allowance, Done: n.done,
+			Outcome: engine.Outcome{Out: p.answer.Out, Ends: p.answer.Ends, Budget: p.budget},
 		}
 		if t.First {
 			p.branches = append(p.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})

@@ -58,7 +58,7 @@ func (fold bitFold) all(result []byte, sources [][]byte) {
 
 func bitop(t *saga.Tx) {
 	var fold bitFold
-	negate := false
+	negate, occurrences := false, func(int) int { return 1 }
 	switch op := t.Args[1]; {
 	case engine.IsWord(op, "AND"):
 		fold = foldAnd
@@ -66,6 +66,7 @@ func bitop(t *saga.Tx) {
 		fold = foldOr
 	case engine.IsWord(op, "XOR"):
 		fold = foldXor
+		occurrences = func(n int) int { return 2 - n%2 } // pairs cancel out, but still count for the length
 	case engine.IsWord(op, "NOT"):
 		negate = true
 	default:
@@ -76,7 +77,7 @@ func bitop(t *saga.Tx) {
 		t.Out.Error(errBitopNot)
 		return
 	}
-	sources, longest, ok := readSources(t, t.Args[3:])
+	sources, longest, ok := readSources(t, reduceRepeats(t.Args[3:], occurrences))
 	if !ok {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -238,11 +239,15 @@ var keysRow = command.Row{
 const maxExpected = 4
 
 func keys(t *saga.Tx) {
+	if glob.TooComplex(t.Args[1]) {
+		t.Out.Error(reply.ErrPatternTooComplex)
+		return
+	}
 	if shards := t.Held(); shards != nil {
 		from, n, met := len(t.Out.Buf), 0, 0
 		left := keysIn(shards, t.DB)
 		for _, h := range shards {
-			t.Out.Buf = slices.Grow(t.Out.Buf, expected(len(t.Out.Buf)-from, met, left))
+			t.Out.Buf = slices.Grow(t.Out.Buf, min(expected(len(t.Out.Buf)-from, met, left), t.ReplyLimit()))
 			size := h.Engine.KS.Len(t.DB)
 			met, left = met+size, left-size
 			h.Engine.KS.Advance(t.Now)
@@ -459,7 +464,10 @@ func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
 				return o, false
 			}
 		case engine.IsWord(t.Args[i], "MATCH") && !last:
-			o.pattern = t.Args[i+1]
+			if o.pattern = t.Args[i+1]; glob.TooComplex(o.pattern) {
+				t.Out.Error(reply.ErrPatternTooComplex)
+				return o, false
+			}
 		case engine.IsWord(t.Args[i], "TYPE") && !last:
 			o.kind = t.Args[i+1]
 		default:

@@ -86,7 +86,7 @@ func pfmerge(t *saga.Tx) {
 
 // unite returns the registers of the union of the keys' sketches, or writes the error of the first key that has none.
 func unite(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
-	text := t.Find("~text")
+	text, keys := t.Find("~text"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // LongRead is a command on one key that only reads, and has left its event loop as it takes long there. Its words are those of that
@@ -27,7 +28,7 @@ func longRead(t *saga.Tx) {
 		t.Into([]saga.Step{{Cmd: t.Env().Table.Lookup(t.Args[0]), Args: t.Args, Key: 1}})
 		return
 	}
-	part := *t.Out
+	part := reply.Writer{Proto: t.Out.Proto}
 	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
 	words := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
 	for next := uint64(1); next != 0; {

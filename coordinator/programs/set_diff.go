@@ -70,6 +70,9 @@ func sdiffstore(t *saga.Tx) {
 // difference returns the members of the first set that no other has, in its
 // order. ok is false, and the error is written, if a key holds another type.
 func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
+	if hasRepeats(keys[1:]) {
+		keys = append(keys[:1:1], distinctKeys(keys[1:])...)
+	}
 	sets, ok := measureSets(t, keys)
 	if !ok || sets[0].size == 0 {
 		return noMembers, ok

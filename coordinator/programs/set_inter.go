@@ -149,14 +149,14 @@ func parseIntercard(t *saga.Tx) (keys [][]byte, limit int64, ok bool) {
 // bySize returns the sets at keys without repetitions, the smallest first; of sets of one size, in the order of names. None
 // are returned if a set is empty. ok is false, and the error is written, if a key holds another type.
 func bySize(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
-	sets, ok = measureSets(t, keys)
+	sets, ok = measureSets(t, distinctKeys(keys))
 	if !ok || slices.ContainsFunc(sets, func(in setInput) bool { return in.size == 0 }) {
 		return nil, ok
 	}
 	slices.SortFunc(sets, func(a, b setInput) int {
 		return cmp.Or(cmp.Compare(a.size, b.size), bytes.Compare(a.key, b.key))
 	})
-	return slices.CompactFunc(sets, func(a, b setInput) bool { return bytes.Equal(a.key, b.key) }), true
+	return sets, true
 }
 
 // intersection returns the members of the first set that all others have, in its

@@ -57,14 +57,14 @@ func sunion(t *saga.Tx) {
 		wholeSet(t)
 		return
 	}
-	if sets, ok := openSets(t, t.Args[1:]); ok {
+	if sets, ok := openSets(t, distinctKeys(t.Args[1:])); ok {
 		writeUnion(t, t.Out, sets)
 	}
 }
 
 func sunionstore(t *saga.Tx) {
 	to, keys := t.Args[1], t.Args[2:]
-	sets, ok := openSets(t, keys)
+	sets, ok := openSets(t, distinctKeys(keys))
 	switch {
 	case !ok:
 	case t.Way().Long(sizeOf(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):

@@ -58,6 +58,9 @@ func (s *sorting) run() {
 		return
 	}
 	from, end := s.window()
+	if len(s.gets) > 1 {
+		t.Require((end - from) * len(s.gets) * len("$-1\r\n"))
+	}
 	gets := lookups(nil, s.gets)
 	together := s.by != nil && !s.unsorted && len(s.at) <= sortPart && end-from == len(s.at)
 	if !s.unsorted && !s.rank(from, end, gets, together) {
@@ -66,7 +69,7 @@ func (s *sorting) run() {
 	}
 	var out sortOutcome = &sortReply{t.Out}
 	if s.store != nil {
-		out = &sortStore{t: t, key: s.store}
+		out = &sortStore{t: t, key: s.store, limited: len(s.gets) > 0}
 	}
 	out.begin((end - from) * max(1, len(s.gets)))
 	if len(gets) == 0 || together {
@@ -90,7 +93,7 @@ func (s *sorting) load() bool {
 			down = 1
 		}
 	}
-	most := sortLoop / (1 + s.lookups())
+	most := max(1, sortLoop/(1+s.lookups()))
 	arg := func(n int64) []byte { return num.AppendInt(nil, n) }
 	for next := int64(0); ; {
 		step := []saga.Step{{
@@ -220,6 +223,9 @@ type sortStore struct {
 	key   []byte
 	n     int
 	parts []words.Packed
+	// limited means that the list is subject to the reply limit, because GET can repeat a value any number of times.
+	limited bool
+	bytes   int
 }
 
 func (o *sortStore) begin(n int) {
@@ -228,6 +234,10 @@ func (o *sortStore) begin(n int) {
 }
 
 func (o *sortStore) add(text, _ []byte) {
+	if o.limited {
+		o.t.Require(o.bytes)
+		o.bytes += len(text)
+	}
 	last := len(o.parts) - 1
 	if o.parts[last] = o.parts[last].Add(text); len(o.parts[last]) >= storePart {
 		o.parts = append(o.parts, nil)

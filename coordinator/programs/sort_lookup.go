@@ -49,12 +49,16 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 		return
 	}
 	batches, scratch := make([]*batch, len(looks)), []byte(nil)
+	names := 0
 	for i, l := range looks {
+		size := len(l.before) + len(s.elements.Buf)/len(s.at) + len(l.after)
+		names += n * size
+		s.t.Require(names)
 		name := "~get"
 		if l.fields != nil {
 			name = hash.Fields
 		}
-		b := newBatch(s.t, name, n, len(l.before)+len(s.elements.Buf)/len(s.at)+len(l.after), l.fields...)
+		b := newBatch(s.t, name, n, size, l.fields...)
 		for j := range n {
 			scratch = b.add(s.t, scratch, l.before, s.text(element(j)), l.after)
 		}
@@ -63,6 +67,7 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 	if s.found.Buf = s.found.Buf[:0]; s.alpha {
 		s.found.Buf = nil // texts of earlier rounds are still to be compared
 	}
+	s.found.Limit(s.t.ReplyLimit())
 	readBatches(s.t, &s.found, batches...)
 	for i, l := range looks {
 		l.at = slices.Grow(l.at[:0], n)

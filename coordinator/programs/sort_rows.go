@@ -117,6 +117,10 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 				t.Out.Error("ERR GET" + errSortDenied)
 				return q, false
 			}
+			if len(q.gets) == maxSortGets {
+				t.Out.Error(errSortGets)
+				return q, false
+			}
 			q.gets = append(q.gets, readPattern(t.Args[i+1]))
 			i++
 		default:
@@ -127,6 +131,11 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	q.skip = max(q.skip, 0)
 	return q, true
 }
+
+// maxSortGets bounds the GET options of one SORT, because the work for each element grows with their square.
+const maxSortGets = 1024
+
+const errSortGets reply.Error = "ERR too many GET options"
 
 const errSortDenied reply.Error = " option of SORT denied due to insufficient ACL permissions."
 

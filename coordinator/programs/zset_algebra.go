@@ -24,6 +24,10 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 	if !q.parse(t) {
 		return
 	}
+	if q.repeatsTooMuch() {
+		t.Out.Error(errRepeatedInputs)
+		return
+	}
 	if q.op != zsetDiff {
 		q.sortInputs()
 	}
@@ -140,7 +144,7 @@ type matched func(in *zsetInput, at int, score float64)
 
 // match calls f for all of elements, which differ, that an input has: input by input.
 func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, f matched) {
-	long := t.Way().Long(len(elements))
+	long := t.Way().Long(len(elements) * max(1, len(inputs)/fewKeys)) // every input is asked for every element
 	var answers [][]byte
 	if !long {
 		answers = q.lookUp(t, inputs, elements)
@@ -149,7 +153,9 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 	for i := range inputs {
 		in := &inputs[i]
 		if in.entries == nil && long {
-			in.lookUpSlices(t, elements, f)
+			if in.size > 0 {
+				in.lookUpSlices(t, elements, f)
+			}
 			continue
 		}
 		if in.entries == nil {

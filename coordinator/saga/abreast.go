@@ -54,7 +54,7 @@ func runAbreast(t *Tx) {
 		if p.same >= 0 {
 			p.run = list[p.same].run
 		}
-		if p.run.long {
+		if p.run.long || p.run.tooLarge {
 			g.Ends = append(g.Ends, Apart)
 			continue
 		}

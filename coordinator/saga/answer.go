@@ -54,6 +54,10 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 		if a.Round == l.round && c.settle(l, engine.OrderRun) {
 			c.failure, c.over = ErrDown, true
 		}
+	case engine.AnswerTooLarge:
+		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+			c.exceeded()
+		}
 	case engine.AnswerAborted:
 		c.abortedAt(l)
 	case engine.AnswerCommitted:
@@ -91,6 +95,7 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 	switch {
 	case c.phase < committing:
 		c.settle(l, l.kind)
+		l.lost = true
 		if c.failure == "" {
 			c.failure = ErrDown
 		}
@@ -173,6 +178,7 @@ func (c *Coordinator) fail(why reply.Error) {
 		return
 	}
 	c.answered, c.failed = true, true
+	c.noteFailedParticipants()
 	out := reply.Writer{Proto: c.run.out.Proto}
 	out.Error(why)
 	c.port.Reply(&out, nil)

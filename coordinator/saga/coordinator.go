@@ -67,6 +67,8 @@ type Coordinator struct {
 	misled   bool                 // a workspace has misled the program
 	failure  reply.Error          // why it is not to run again
 	leaver   Leaver               // nil: the program may take long
+	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
+	largeInput bool
 
 	found
 	round
@@ -132,6 +134,7 @@ func (c *Coordinator) Start() {
 
 func (c *Coordinator) begin() {
 	c.phase.to(running)
+	c.noteFailedParticipants()
 	c.attempt, c.where = c.env.attempts.Add(1), c.env.directory()
 	c.links, c.found, c.round = c.links[:0], found{began: c.env.Pulse.now()}, round{at: c.at[:0]}
 	if plan := c.env.plan(c.call); plan != nil && c.handed == nil {
@@ -182,9 +185,14 @@ func (c *Coordinator) proceed() {
 
 // advance goes on with the program until it wants something from others.
 func (c *Coordinator) advance() {
-	c.deliver()
+	if !c.deliver() {
+		c.failTooLarge()
+		return
+	}
 	c.run.tx.setWaiting(false)
 	switch more := c.run.next(); {
+	case !more && c.run.tooLarge:
+		c.failTooLarge()
 	case !more && (c.run.long || c.run.misled):
 		c.over = true
 	case !more && c.run.undo:
@@ -212,6 +220,8 @@ func (c *Coordinator) conclude() {
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
 	case writes && c.askToPrepare():
+	case c.run.out.Exceeded():
+		c.failTooLarge()
 	case !c.confirmed && len(c.links) > 1 && c.env.Pulse.doubtful(c.began):
 		c.confirmed = true
 		c.steps, c.to, c.at = nil, nil, c.at[:0]
@@ -261,7 +271,7 @@ func (c *Coordinator) askToPrepare() bool {
 	}
 	if !asked && c.run.replies {
 		c.run.replies = false
-		c.deliver()
+		c.deliver() // conclude looks at the limit
 	}
 	return asked
 }

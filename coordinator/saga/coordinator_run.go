@@ -23,6 +23,7 @@ type run struct {
 	final   []Step // which the shards carry out when they prepare: see Tx.Finish
 	replies bool   // to the final step is the end of out: see Tx.Last
 	copying
+	tooLarge bool // it was stopped because it exceeded the reply limit
 
 	steps []Step        // wanted, with
 	to    *reply.Writer // where the replies go
@@ -72,12 +73,15 @@ func restart(e *Env, r *run, call *Call, hurries, withWorkspace bool) {
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: &r.call,
 		env: e, exec: r, buffers: r.tx.buffers,
 	}
+	r.out.Limit(r.tx.ReplyLimit())
 	r.resume, r.cancel = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			switch p := recover(); p {
 			case nil, any(abandoned{}):
 			case any(escalate{}):
 				r.long = true
+			case any(tooLarge{}):
+				r.tooLarge = true
 			case any(misled{}):
 				r.misled = true
 			default:
@@ -91,6 +95,7 @@ func restart(e *Env, r *run, call *Call, hurries, withWorkspace bool) {
 			r.fetch()
 		}
 		e.programs[call.Cmd.ID](&r.tx)
+		checkLimit(&r.out)
 		r.last()
 	})
 }
@@ -103,6 +108,7 @@ func (r *run) begin(e *Env, call *Call, plan *Plan) {
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
 		env: e, buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0]},
 	}
+	r.out.Limit(r.tx.ReplyLimit())
 }
 
 // next lets the run go on; false: it has ended.
@@ -147,9 +153,11 @@ func (r *run) want() {
 
 // do implements executor. The coordinator fills in the replies.
 func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
+	checkLimit(t.Out)
 	if len(steps) > 0 && !(r.copies && r.alone(t, steps, w)) {
 		r.direct(t, steps, w)
 	}
+	checkLimit(w)
 }
 
 // held implements executor.
@@ -157,6 +165,7 @@ func (r *run) held(*Tx) []*shard.Handle { return nil }
 
 // local implements executor.
 func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
+	checkLimit(t.Out)
 	if t.scripted && cmd.Flags&command.Sessionless != 0 {
 		t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 		return

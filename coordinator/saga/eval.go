@@ -138,6 +138,7 @@ func runScript(t *Tx, what script.Request) {
 	if err != nil {
 		unwind(err)
 	}
+	checkLimit(t.Out)
 	caller.passedOn(t.Out.Buf[from:])
 	if t.Call.Ran != nil {
 		t.Call.Ran(caller.calls)
@@ -261,13 +262,16 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	out, nested, scripted := c.t.Out, c.t.Nested, c.t.scripted
 	defer func() {
 		c.t.Out, c.t.Nested, c.t.scripted, c.t.unheard = out, nested, scripted, false
+		w.EndLimit()
 		if p := recover(); p != nil {
 			panic(script.Abort{Reason: &unwinding{p}})
 		}
 	}()
 	c.t.Out, c.t.Nested, c.t.scripted, c.t.unheard = w, true, true, !wanted
 	from := len(w.Buf)
+	w.Limit(c.t.ReplyLimit())
 	c.t.Run(info, args)
+	checkLimit(w)
 	c.note(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.shown(args)}, w.Buf[from:])
 	r, byMessages := c.t.exec.(*run)
 	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !byMessages) {

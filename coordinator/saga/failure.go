@@ -16,5 +16,6 @@ const (
 
 // Undone tells whether a reply says that the call has failed and nothing was done.
 func Undone(out []byte) bool {
-	return reply.Is(out, ErrDown) || reply.Is(out, ErrUndone) || reply.Is(out, ErrOlder)
+	return reply.Is(out, ErrDown) || reply.Is(out, ErrUndone) || reply.Is(out, ErrOlder) ||
+		reply.Is(out, reply.ErrTooLarge) || reply.Is(out, reply.ErrNotRetried)
 }

@@ -23,6 +23,7 @@ type Runner struct {
 
 	journaling bool
 	happened   bool               // the last call has ended, and will not be undone
+	tooLarge   bool               // the last call was undone because it exceeded the reply limit
 	journals   []keyspace.Journal // by shard
 	request    engine.Request
 	prefetcher keyspace.Prefetcher
@@ -64,10 +65,12 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	if r.journaling = writes(call); r.unready(call.Now) {
 		return false
 	}
-	start := len(call.Out.Buf)
+	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
-		call.Out.Buf = call.Out.Buf[:start]
-		return false
+		if call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs; r.tooLarge {
+			call.Out.Error(call.Allowance.Refusal())
+		}
+		return r.tooLarge
 	}
 	return true
 }
@@ -110,18 +113,25 @@ func (r *Runner) run(call *Call) (ok bool) {
 		if ok {
 			return
 		}
+		call.Out.EndLimit()
 		r.have.each(func(i int) {
 			e := r.env.Shards[i].Engine
 			e.KS.Rollback(&r.journals[i])
 			r.recording.events = e.TakeEvents(r.recording.events[:0]) // of nothing that has happened
 		})
-		if p := recover(); p != nil {
-			if _, expected := p.(escalate); !expected {
-				panic(p)
-			}
+		switch p := recover(); p.(type) {
+		case nil, escalate:
+			r.tooLarge = false
+		case tooLarge:
+			r.tooLarge = true
+		default:
+			panic(p)
 		}
 	}()
+	call.Out.Limit(t.ReplyLimit())
 	r.env.programs[call.Cmd.ID](t)
+	checkLimit(call.Out)
+	call.Out.EndLimit()
 	if r.happened = true; r.journaling {
 		r.have.each(func(i int) { r.env.Shards[i].Engine.KS.Forget(&r.journals[i]) })
 	}
@@ -221,6 +231,11 @@ func (r *Runner) unready(now int64) bool {
 
 // do implements executor.
 func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
+	checkLimit(t.Out)
+	limitsRound := !w.Limited()
+	if limitsRound {
+		w.Limit(t.ReplyLimit())
+	}
 	for i := range steps {
 		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Cold.Load() {
 			r.prefetch(t, steps[i:])
@@ -229,6 +244,13 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		s.from = len(w.Buf)
 		r.recording.did(r.step(t, s, w), w)
 		s.to = len(w.Buf)
+		if w.Exceeded() && t.copiesData(steps, w) {
+			panic(escalate{}) // the coordinator exempts such a round from the limit
+		}
+		checkLimit(w)
+	}
+	if limitsRound {
+		w.EndLimit()
 	}
 }
 
@@ -324,6 +346,7 @@ func (r *Runner) local(t *Tx, cmd *command.Info, args [][]byte) {
 	if t.Call.Local == nil { // the connection is another node's
 		panic(escalate{})
 	}
+	checkLimit(t.Out)
 	t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 }
 

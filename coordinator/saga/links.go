@@ -20,6 +20,8 @@ type link struct {
 	quiet   bool             // since the last tick nothing was sent
 	stuck   bool             // it waits for locks
 	wrote   bool
+	sent    bool // steps were sent to it, rather than refused by this node
+	lost    bool // it became unreachable before the attempt was decided
 
 	// What the last round has answered.
 	out  []byte

@@ -5,6 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 var makers = shard.Makers()
@@ -31,7 +32,12 @@ func ReadCopy(e *Env, from *keyspace.Keyspace, r *engine.Request) bool {
 		ks.PutImage(&k, makers, image, expiry)
 		ks.Record(nil)
 	}
+	start := len(r.Out.Buf)
+	r.Out.Limit(e.Config.Load().ReplyLimit(engine.Normal))
 	d.engine.Step(r, &d.journal)
-	d.inside = false
+	if d.inside = false; r.Out.EndLimit() {
+		r.Out.Buf = r.Out.Buf[:start]
+		r.Out.Error(reply.ErrTooLarge)
+	}
 	return true
 }

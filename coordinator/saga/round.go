@@ -118,7 +118,7 @@ func (c *Coordinator) sendRun(i int, vote bool) {
 func (c *Coordinator) part(i int, vote bool) *engine.Order {
 	o, l := c.head(engine.OrderRun), &c.links[i]
 	o.Round, o.Proto, o.Shares, o.Mute = l.round, reply.RESP2, c.shares, c.to == nil
-	if c.to != nil {
+	if o.Allowance = c.allowance(); c.to != nil {
 		o.Proto = c.to.Proto
 	}
 	if vote {
@@ -185,7 +185,7 @@ func (c *Coordinator) lockKnown(o *engine.Order, i int) {
 		if c.link(k.shard) != i {
 			continue
 		}
-		if w := c.workOn(o, k.shard); !named(w, k) {
+		if w := c.workOn(o, k.shard); len(w.Steps) > maxSearchedSteps || !named(w, k) {
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(k.db), Name: string(k.name)}})
 		}
 	}
@@ -208,6 +208,10 @@ func (c *Coordinator) number(o *engine.Order, i int) {
 	}
 }
 
+// maxSearchedSteps is how many steps lockKnown searches for a key. With more steps it asks for the lock a second time,
+// which is harmless, because the search would take quadratic time.
+const maxSearchedSteps = 64
+
 // named tells whether a step of w is on the key.
 func named(w *engine.Work, k *keyRef) bool {
 	for i := range w.Steps {
@@ -220,10 +224,10 @@ func named(w *engine.Work, k *keyRef) bool {
 }
 
 // deliver puts the replies of the round where the program wants them, in the
-// order of its steps.
-func (c *Coordinator) deliver() {
+// order of its steps. It returns false if they exceed the limit of that writer.
+func (c *Coordinator) deliver() (complete bool) {
 	if c.to == nil {
-		return
+		return true
 	}
 	w := c.to
 	w.Buf = slices.Grow(w.Buf, len(c.replies))
@@ -234,11 +238,12 @@ func (c *Coordinator) deliver() {
 		}
 		s := &c.steps[i]
 		s.from = len(w.Buf)
-		w.Buf = append(w.Buf, l.out[from:l.ends[p.reply]]...)
+		w.Raw(l.out[from:l.ends[p.reply]])
 		s.to = len(w.Buf)
 	}
 	w.Errs += c.errs
 	c.steps, c.to = nil, nil
+	return !w.Exceeded()
 }
 
 // head returns an empty order, whose memory is the coordinator's.
@@ -275,6 +280,8 @@ func (c *Coordinator) dispatch(i int, o *engine.Order) {
 	if a := c.port.Order(l.to, l.process, o); a != nil {
 		l.reached = before || a.Kind < engine.AnswerLost
 		c.take(i, a)
+	} else if o.Kind == engine.OrderRun {
+		l.sent = true
 	}
 }
 

@@ -107,6 +107,8 @@ type Call struct {
 	// Waited tells that the call runs again after it was blocked. Then it passes over keys of
 	// another type than it waits for.
 	Waited bool
+	// Allowance is engine.Probation if the call was in flight at a node that failed.
+	Allowance engine.Allowance
 }
 
 // concerns tells whether a command over all shards includes this one. Clients of a Redis Cluster

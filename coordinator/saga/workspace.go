@@ -193,7 +193,10 @@ func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 	for i := range steps {
 		s := &steps[i]
 		errs := w.Errs
-		if d.step(t, s, w); s.Cmd.Flags&command.ReadOnly == 0 {
+		if d.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
+			panic(misled{}) // only the key's node knows whether it has the memory, see engine.Ctx.MayPad
+		}
+		if s.Cmd.Flags&command.ReadOnly == 0 {
 			d.note(s)
 			d.mixed = d.mixed || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto
 			d.replies.Proto = w.Proto

@@ -50,7 +50,7 @@ func (r *result) allowed(v lua.LValue) bool {
 	if r.m.steps >= r.m.next {
 		r.m.look()
 	}
-	return r.m.ended == nil && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
+	return r.m.ended == nil && !r.out.Exceeded() && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
 }
 
 // value appends one value; false ends the conversion.

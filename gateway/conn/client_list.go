@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -99,7 +100,11 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		}
 		a.Each(func(_ directory.Number, v reply.Value) { lines = append(lines, readLines(v.Bulk)...) })
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
-		r.Out.Verbatim("txt", wanted.join(lines))
+		if joined, ok := wanted.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
+			r.Out.Verbatim("txt", joined)
+		} else {
+			r.Out.Error(reply.ErrTooLarge)
+		}
 	})
 }
 
@@ -179,21 +184,25 @@ func readLines(text []byte) (lines []clientLine) {
 	return lines
 }
 
-// join puts the lines, which are in the order of ids, into that which was asked for.
-func (l *listing) join(lines []clientLine) (out []byte) {
+// join puts the lines, which are in the order of ids, into that which was asked for. It returns false if
+// repeated ids make the text longer than limit bytes.
+func (l *listing) join(lines []clientLine, limit int) (out []byte, ok bool) {
 	if l.ids == nil {
 		for i := range lines {
 			out = append(out, lines[i].text...)
 		}
-		return out
+		return out, true
 	}
 	for _, id := range l.ids {
+		if len(out) > limit {
+			return nil, false
+		}
 		i, ok := slices.BinarySearchFunc(lines, id, func(l clientLine, id int64) int { return cmp.Compare(l.id, id) })
 		if ok {
 			out = append(out, lines[i].text...)
 		}
 	}
-	return out
+	return out, true
 }
 
 // The types of clients.

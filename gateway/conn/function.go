@@ -75,6 +75,10 @@ func functionList(s *session.Session, r *session.LocalCall) {
 				return
 			}
 			named = true
+			if glob.TooComplex(r.Args[i]) {
+				r.Out.Error(reply.ErrPatternTooComplex)
+				return
+			}
 			libraries = slices.DeleteFunc(libraries, func(l *script.Library) bool { return !glob.Match(r.Args[i], []byte(l.Name), true) })
 		default:
 			r.Out.Error(reply.Error("ERR Unknown argument " + oneLine(r.Args[i])))

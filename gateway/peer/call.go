@@ -37,6 +37,10 @@ func (s *serving) call(f *frame) error {
 	if err := wire.ParseCall(content, s.net.env.Table, r); err != nil {
 		return err
 	}
+	if !s.bursts.find(r.Burst).open() {
+		s.frame(kindDeferred, f.id, f.content)
+		return nil
+	}
 	w := &s.conn.W
 	w.Proto = r.Proto
 	start, body := 0, 0
@@ -49,6 +53,7 @@ func (s *serving) call(f *frame) error {
 		s.frame(kindRefused, f.id, f.content)
 		return nil
 	}
+	s.bursts.count(r.Burst, len(w.Buf)-body, s.now)
 	s.finish(start)
 	return nil
 }
@@ -80,5 +85,8 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 	if s.loop.runner == nil {
 		s.loop.runner = s.net.env.NewRunner()
 	}
-	return s.loop.runner.Inline(&saga.Call{Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Rules: rules, Client: r.Client})
+	return s.loop.runner.Inline(&saga.Call{
+		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Rules: rules,
+		Client: r.Client, Allowance: r.Allowance,
+	})
 }

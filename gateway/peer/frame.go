@@ -34,6 +34,10 @@ const (
 
 	kindRider // from the other one, see Riders
 
+	kindDeferred // from the other one: like kindRefused, but because the request's burst has used up its window
+
+	kindPart // in both directions: a part of a frame that is larger than MaxFrame, see split
+
 	kindEnd
 )
 
@@ -44,9 +48,8 @@ const (
 	maxVarint   = binary.MaxVarintLen64
 	maxHead     = lengthBytes + 1 + maxVarint
 	leastFrame  = 2
-	// MaxFrame bounds a frame: a command may be as large as a client's, whose bulks
-	// are bounded by proto-max-bulk-len. Memory follows what arrives, not what is
-	// announced.
+	// MaxFrame bounds a frame. Anything larger is sent in parts. Memory follows what
+	// arrives, not what is announced.
 	MaxFrame = 1 << 30
 	// maxHello bounds the first frame, which may come from anybody.
 	maxHello = 1 << 10

@@ -17,6 +17,9 @@ type Asker interface {
 	// wire.ParseRequest. After a refusal, the loop's later requests of the same turn to that shard are
 	// refused too.
 	Refused(ticket uint64, request []byte)
+	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies. No
+	// later request of the burst runs on that node either. request is as in Refused.
+	Deferred(ticket uint64, request []byte)
 	// Unknown: the stream has broken, and the command may have run or not. request is what was sent, as in Refused, or nil.
 	Unknown(ticket uint64, request []byte)
 }
@@ -85,8 +88,7 @@ func (l *Loop) ask(k kind, to directory.Number, r *wire.Request, conn *netloop.C
 		return false
 	}
 	out, start := s.ask(k, asker, ticket, s.generation.Load())
-	s.out = wire.AppendRequest(out, r)
-	finish(s.out, start)
+	s.out = seal(wire.AppendRequest(out, r), start)
 	s.markDirty()
 	return true
 }
@@ -156,6 +158,11 @@ func (f foreign) Replied(ticket uint64, reply []byte) {
 func (f foreign) Refused(ticket uint64, request []byte) {
 	own := append([]byte(nil), request...)
 	f.tell(func() { f.asker.Refused(ticket, own) })
+}
+
+func (f foreign) Deferred(ticket uint64, request []byte) {
+	own := append([]byte(nil), request...)
+	f.tell(func() { f.asker.Deferred(ticket, own) })
 }
 
 func (f foreign) Unknown(ticket uint64, request []byte) {

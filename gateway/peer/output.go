@@ -67,7 +67,7 @@ func (s *stream) again(list []open) map[uint64][]byte {
 
 // finish ends a frame in s.out that is no client's command, and makes the loop send it.
 func (s *stream) finish(start int) {
-	finish(s.out, start)
+	s.out = seal(s.out, start)
 	s.markDirty()
 	log := s.conn.Log()
 	if log == nil {

@@ -340,6 +340,10 @@ func (a *asking) Refused(ticket uint64, request []byte) {
 	a.outcomes <- outcome{ticket, "refused", string(request)}
 }
 
+func (a *asking) Deferred(ticket uint64, request []byte) {
+	a.outcomes <- outcome{ticket, "deferred", string(request)}
+}
+
 func (a *asking) Unknown(ticket uint64, _ []byte) { a.outcomes <- outcome{ticket, "unknown", ""} }
 
 func (a *asking) next() outcome {

@@ -20,6 +20,8 @@ type serving struct {
 	request    wire.Request
 	prefetched prefetched
 	large      largeFrame
+	parts      parts
+	bursts     bursts
 	run        engine.Request
 	orders     wire.Orders
 	owned      *shard.Handle
@@ -130,6 +132,8 @@ func (s *serving) take(f *frame) error {
 	case kindCall:
 		s.served++
 		return s.call(f)
+	case kindPart:
+		return s.parts.add(f, s.take)
 	case kindTally:
 		s.tally(f)
 		return nil
@@ -175,7 +179,7 @@ func (s *serving) frame(k kind, id uint64, content []byte) {
 
 // finish ends a frame in the connection's output.
 func (s *serving) finish(start int) {
-	finish(s.conn.W.Buf, start)
+	s.conn.W.Buf = seal(s.conn.W.Buf, start)
 	if c := &s.called; len(c.list) > 0 {
 		s.conn.W.Buf = insertRider(s.conn.W.Buf, start, c.topic, c.list)
 		c.clear()
@@ -194,6 +198,10 @@ func (s *serving) command(f *frame) error {
 	generation, r, err := s.read(f)
 	if err != nil {
 		return err
+	}
+	if !s.bursts.find(r.Burst).open() {
+		s.frame(kindDeferred, f.id, f.content)
+		return nil
 	}
 	s.large.offer(r.Args)
 	index := s.net.env.Slots.Shard(r.Slot)
@@ -227,6 +235,7 @@ func (s *serving) command(f *frame) error {
 	switch ok := h.Mailbox.Invoke(&s.run); {
 	case !ok:
 		s.release()
+		w.EndLimit()
 		w.Buf = w.Buf[:body]
 		w.Error(reply.ErrInternal)
 	case s.run.Refused:
@@ -238,6 +247,7 @@ func (s *serving) command(f *frame) error {
 		s.post(h, f)
 		return nil
 	}
+	s.bursts.count(r.Burst, len(w.Buf)-body, s.now)
 	s.finish(start)
 	return nil
 }
@@ -272,6 +282,7 @@ func (s *serving) rest() {
 	forget(&s.request)
 	s.prefetched.end()
 	s.orders.Release()
+	s.bursts.sweep(s.now)
 	if s.served > 0 {
 		s.net.served.Add(s.served)
 		s.served = 0
@@ -303,15 +314,27 @@ func (s *serving) post(h *shard.Handle, f *frame) {
 	}
 	out := &reply.Writer{Proto: own.Proto}
 	run := own.Run(out, s.now)
+	b := s.bursts.track(own.Burst, s.now)
+	if b != nil {
+		b.posted++
+		run.Admit = b.open
+	}
 	run.Done = func() { // while the shard runs
-		if run.Refused {
+		deferred := run.Refused && !b.open()
+		if b.count(len(out.Buf)); run.Refused && !deferred {
 			s.barrier.raise(h.Index, generation)
 		}
 		s.conn.Post(func() {
+			if b != nil {
+				b.posted--
+			}
 			s.conn.W.After = out.After // and not all that the node has done, as else for what is posted
-			if run.Refused {
+			switch {
+			case deferred:
+				s.frame(kindDeferred, id, content)
+			case run.Refused:
 				s.frame(kindRefused, id, content)
-			} else {
+			default:
 				s.frame(kindReply, id, out.Buf)
 			}
 		})
@@ -321,7 +344,7 @@ func (s *serving) post(h *shard.Handle, f *frame) {
 
 // handle runs a posted request. It is called by its shard.
 func (s *serving) handle(e *engine.Engine, run *engine.Request, generation uint64, index int) {
-	if s.barrier.holds(index, generation) || s.net.Fenced() {
+	if s.barrier.holds(index, generation) || s.net.Fenced() || run.Admit != nil && !run.Admit() {
 		run.Refused = true
 		run.Done()
 		return

@@ -33,6 +33,7 @@ type stream struct {
 	generation atomic.Uint64 // of requests, see barrier
 	closed     bool
 	large      largeFrame
+	parts      parts
 	since      int64 // Unix milliseconds
 	retiring   bool  // it ends when no request is in flight
 
@@ -185,8 +186,7 @@ func (s *stream) takePosted() {
 			continue
 		}
 		out, start := s.ask(l.kind, l.asker, l.ticket, l.generation)
-		s.out = append(out, l.content...)
-		finish(s.out, start)
+		s.out = seal(append(out, l.content...), start)
 		s.markDirty()
 	}
 }
@@ -263,7 +263,7 @@ func (s *stream) take(f *frame) error {
 			return errFrame
 		}
 		q.asker.Replied(q.ticket, f.content)
-	case kindRefused:
+	case kindRefused, kindDeferred:
 		generation, request, ok := takeUint(f.content, true)
 		if !ok {
 			return errFrame
@@ -272,10 +272,16 @@ func (s *stream) take(f *frame) error {
 		if !ok {
 			return errFrame
 		}
+		if f.kind == kindDeferred {
+			q.asker.Deferred(q.ticket, request)
+			break
+		}
 		s.generation.CompareAndSwap(generation, generation+1)
 		q.asker.Refused(q.ticket, request)
 	case kindAnswer:
 		return s.net.answered(f.content, s.loop)
+	case kindPart:
+		return s.parts.add(f, s.take)
 	case kindRider:
 		return s.net.hear(s.to, f.content, nil)
 	case kindTold:

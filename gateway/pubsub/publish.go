@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/words"
 )
 
@@ -48,6 +49,13 @@ var spublishRow = command.Row{
 func publish(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h, name, message := of(s), r.Args[1], r.Args[2]
+		if why := h.refusal(k, name, message); why != "" && s.Link.Is(session.RoleMaster) {
+			r.Out.Int(0) // an error would end the import from the upstream server that relayed the message
+			return
+		} else if why != "" {
+			r.Out.Error(why)
+			return
+		}
 		if f := s.Server.Feed; f != nil && f.Wanted() {
 			tellReplicas(f, r)
 		}
@@ -63,6 +71,25 @@ func publish(k kind) session.LocalHandler {
 		}
 	}
 }
+
+const errFanOut reply.Error = "ERR the copies of this message for all its subscribers exceed maximum allowed size " +
+	"(proto-max-reply-len); nothing was published"
+
+// minCheckedMessage is the size below which a message's fan-out is not computed, because that costs as much as sending it.
+const minCheckedMessage = 4 << 10
+
+// refusal returns why a client may not publish a message, or "" if it may.
+func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
+	if size := len(name) + len(message); size >= minCheckedMessage {
+		if n, _ := h.receivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
+			return errFanOut
+		}
+	}
+	return ""
+}
+
+// messageFraming is about how many bytes RESP adds to a message.
+const messageFraming = 64
 
 // tellReplicas sends a message to the Redis servers that follow the cluster, for their subscribers.
 func tellReplicas(f *feed.Feed, r *session.LocalCall) {

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -124,6 +125,10 @@ func channels(k kind) session.LocalHandler {
 		default:
 			r.Out.Error(reply.Error("ERR unknown subcommand or wrong number of arguments for '" +
 				string(r.Args[1]) + "'. Try PUBSUB HELP."))
+			return
+		}
+		if glob.TooComplex(filter) {
+			r.Out.Error(reply.ErrPatternTooComplex)
 			return
 		}
 		if refuseIfPartial(s, r) {

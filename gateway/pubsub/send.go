@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -68,12 +69,16 @@ const messageHead = 16
 // tells that it is a keyspace event or a command of another node: clients of a Redis Cluster do not get it, as
 // they ask every node for its own.
 func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, foreign bool) (receivers int) {
+	d := delivery{
+		self: self, foreign: foreign, limit: &h.server.Limits.Load().Output[session.ClassPubSub], room: h.maxFanOut(),
+	}
 	if t := h.topics[k][string(name)]; t != nil && len(t.subs) > 0 {
-		msg := message
-		if k != commands {
-			msg = encode(messageWords[k], name, message)
-		}
-		h.deliver(t, self, msg, foreign)
+		d.deliver(t, func() []byte {
+			if k == commands {
+				return message
+			}
+			return encode(messageWords[k], name, message)
+		})
 		receivers = len(t.subs)
 	}
 	if k == shardChannel || k == commands {
@@ -81,26 +86,50 @@ func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, f
 	}
 	for _, t := range h.patterns {
 		if len(t.subs) > 0 && matches(t, name) {
-			h.deliver(t, self, encode(messageWords[pattern], []byte(t.name), name, message), foreign)
+			d.deliver(t, func() []byte { return encode(messageWords[pattern], []byte(t.name), name, message) })
 			receivers += len(t.subs)
 		}
 	}
 	return receivers
 }
 
-func (h *Hub) deliver(t *topic, self *session.Session, msg []byte, foreign bool) {
-	limit := &h.server.Limits.Load().Output[session.ClassPubSub]
+// maxFanOut returns how many bytes the copies of one message may take on this node, apart from the first copy. Every
+// subscriber's connection gets a copy, so this is the reply limit applied to a message.
+func (h *Hub) maxFanOut() int { return h.server.Env.Config.Load().ReplyLimit(engine.Normal) }
+
+// delivery is the delivery of one message to the subscribers on this node.
+type delivery struct {
+	self    *session.Session
+	foreign bool
+	limit   *session.OutputLimit
+	room    int // bytes that further copies may take
+}
+
+// deliver sends the message to a topic's subscribers, and encodes it only if one of them takes it. Subscribers for whom
+// there is no room are disconnected, as if they had fallen behind, because they must not miss a message silently.
+// PUBLISH refuses such a message beforehand, but keyspace events and MONITOR cannot.
+func (d *delivery) deliver(t *topic, encoded func() []byte) {
+	var msg []byte
 	for _, sub := range t.subs {
-		if foreign && sub.s.Port.Cluster {
+		if d.foreign && sub.s.Port.Cluster {
 			continue
 		}
-		if sub.s == self {
+		if d.room < 0 {
+			sub.disconnect()
+			continue
+		}
+		first := msg == nil
+		if first {
+			msg = encoded()
+		}
+		if sub.s == d.self {
 			sub.write()
 			sub.append(msg)
-			self.Replies.Keep()
-		} else {
-			sub.post(msg, limit)
+			d.self.Replies.Keep()
+		} else if !sub.post(msg, d.limit) && !first {
+			continue // no copy was made
 		}
+		d.room -= len(msg)
 	}
 }
 

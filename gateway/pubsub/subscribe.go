@@ -1,7 +1,10 @@
 package pubsub
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -35,6 +38,10 @@ var (
 // takes place at once, as there is nothing about it that others could see half of.
 func subscribe(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
+		if k == pattern && slices.ContainsFunc(r.Args[1:], glob.TooComplex) {
+			r.Out.Error(reply.ErrPatternTooComplex)
+			return
+		}
 		h, start := of(s), len(r.Out.Buf)
 		h.flush()
 		for _, name := range r.Args[1:] {

@@ -77,19 +77,19 @@ func (sub *subscriber) names(k kind) []string {
 }
 
 // post queues a message, or disconnects a subscriber that is too far behind. It may be called
-// from any goroutine and never blocks.
-func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) {
+// from any goroutine and never blocks. It reports whether the message was queued.
+func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if sub.over {
-		return
+		return false
 	}
 	size := int64(len(msg)) + 1
 	before := sub.behind()
 	switch {
 	case limit.Hard > 0 && before+size >= limit.Hard:
 		sub.cut()
-		return
+		return false
 	case limit.Soft > 0 && before < limit.Soft && before+size >= limit.Soft:
 		sub.watch(limit)
 	}
@@ -98,6 +98,16 @@ func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) {
 	if !sub.due {
 		sub.due = true
 		sub.box.put(sub)
+	}
+	return true
+}
+
+// disconnect closes the subscriber's connection. It may be called from any goroutine.
+func (sub *subscriber) disconnect() {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if !sub.over {
+		sub.cut()
 	}
 }
 

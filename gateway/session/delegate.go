@@ -32,9 +32,24 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	if call.User != nil {
 		w.remote.User = []byte(call.User.Name)
 	}
+	a := f.s.Replies.find(ticket)
+	f.tag(&w.remote, a)
 	sent := w.loop.Call(to, &w.remote, conn, (*delegated)(f), ticket)
 	w.remote.Args = nil // they are the connection's
+	if sent {
+		f.departed(a)
+	}
 	return sent
+}
+
+// resendCall sends a deferred call again, or coordinates it here if its keys are no longer on one other node.
+func (f *inflight) resendCall(r *retry) {
+	s := f.s
+	call := &saga.Call{Cmd: r.cmd, Args: r.args, DB: r.db}
+	s.router.prepare(call, &reply.Writer{Proto: s.Conn.W.Proto})
+	if s.w.driving++; !f.delegate(call, r.ticket) {
+		f.coordinate(call, r.ticket)
+	}
 }
 
 // ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
@@ -90,7 +105,9 @@ func (d *delegated) Refused(ticket uint64, request []byte) {
 			f.fail(ticket, errNodeBusy)
 			return
 		}
-		call := &saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), DB: r.DB}
+		a := s.Replies.find(ticket)
+		f.returned(a)
+		call := &saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), DB: r.DB, Allowance: a.allowance}
 		s.router.prepare(call, &reply.Writer{Proto: s.Conn.W.Proto})
 		f.coordinate(call, ticket)
 	})
@@ -98,7 +115,7 @@ func (d *delegated) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.Asker.
 func (d *delegated) Unknown(ticket uint64, request []byte) {
-	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() {
+	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() && a.startProbation() {
 		d.Refused(ticket, request)
 		return
 	}

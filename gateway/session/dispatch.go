@@ -167,6 +167,9 @@ func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 	if s.User.Restricted {
 		call.User = s.User
 	}
+	if s.Link.Is(RoleMaster) { // the upstream server has already executed the command, so it must not be refused
+		call.Allowance = engine.Unlimited
+	}
 	if s.Port.Cluster {
 		call.Node = s.Server.Env.Where.Load()
 	}
@@ -239,8 +242,20 @@ func (r *router) local(info *command.Info, args [][]byte) {
 		c.Out.Error(saga.ErrOlder)
 		return
 	}
-	s.Server.commands[info.ID].Run(s, c)
+	if info.Flags&actsOnConnection != 0 {
+		s.Server.commands[info.ID].Run(s, c)
+		return
+	}
+	out, start := &s.Conn.W, len(s.Conn.W.Buf)
+	out.Limit(s.Server.Env.Config.Load().ReplyLimit(engine.Normal))
+	if s.Server.commands[info.ID].Run(s, c); out.EndLimit() {
+		r.failedIn(out, start, reply.ErrTooLarge)
+	}
 }
+
+// actsOnConnection marks the local commands that run without a reply limit. They have effects that cannot be undone, or
+// write other output than their reply. None of them repeats stored data, and EXEC is limited as a saga.
+const actsOnConnection = command.NoScript | command.PubSub | command.MayReplicate
 
 // answer sends the reply that the connection was paused for, and resumes it.
 func (s *Session) answer(out *reply.Writer) {

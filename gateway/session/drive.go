@@ -120,7 +120,9 @@ func (d *driver) Post(f func()) { d.s.Conn.PostLoop(f) }
 func (d *driver) Done(ticket uint64, out []byte) {
 	d.s.w.driving--
 	d.s.Conn.Await()
-	(*inflight)(d).finished(ticket, out)
+	if f := (*inflight)(d); f.admitSagaReply(len(out)) {
+		f.finished(ticket, out)
+	}
 }
 
 // On implements coordinator.Driver.

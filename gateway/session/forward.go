@@ -81,17 +81,19 @@ func (f *inflight) reroute(c keyCommand) {
 func (f *inflight) request(to *directory.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
 	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
+	a := f.s.Replies.find(ticket)
+	f.tag(&w.remote, a)
 	ok := w.loop.Forward(to.Owner, &w.remote, conn, f, ticket)
 	w.remote.Args = nil // they are the connection's
 	if ok {
-		f.departed(ticket)
+		f.departed(a)
 	}
 	return ok
 }
 
 // departed notes that a command was sent to its shard, returned that it was answered or refused.
-func (f *inflight) departed(ticket uint64) {
-	f.s.Replies.find(ticket).sent = true
+func (f *inflight) departed(a *awaited) {
+	a.sent = true
 	f.sent++
 }
 
@@ -123,7 +125,7 @@ func (f *inflight) Refused(ticket uint64, request []byte) {
 // Unknown implements peer.Asker. A command that only reads has certainly changed nothing, and can be sent again.
 func (f *inflight) Unknown(ticket uint64, request []byte) {
 	a := f.s.Replies.find(ticket)
-	if reads := a != nil && a.info.CannotWrite(); reads && len(request) > 0 {
+	if reads := a != nil && a.info.CannotWrite(); reads && len(request) > 0 && a.startProbation() {
 		f.Refused(ticket, request)
 		return
 	} else if reads {
@@ -131,6 +133,17 @@ func (f *inflight) Unknown(ticket uint64, request []byte) {
 		return
 	}
 	f.s.posts.guard(func() { f.fail(ticket, errOutcome) })
+}
+
+// startProbation reports whether a read may be sent again after the connection to its node broke, and restricts it if so.
+// The read may be what brought the node down, and must not do the same to the promoted replica. So it is sent again
+// only once, under the limits of engine.Probation, and not at all if it is a script, whose cost those do not bound.
+func (a *awaited) startProbation() bool {
+	if a.allowance == engine.Probation || a.info.Flags&command.NoScript != 0 {
+		return false
+	}
+	a.allowance = engine.Probation
+	return true
 }
 
 // retry queues a command, which owns its memory, to be sent again.
@@ -184,8 +197,18 @@ func (f *inflight) retryAll() {
 	f.dir = f.s.Server.Env.Where.Load()
 	r.wait = min(max(2*r.wait, firstRetry), lastRetry)
 	r.due = time.Now().Add(r.wait)
-	for len(r.list) > 0 {
+	f.burst++
+	for next := f.s.Replies.first; len(r.list) > 0; {
 		first := r.list[0]
+		if a := f.s.Replies.find(first.ticket); a.deferred {
+			if f.s.Replies.backlogged(first.ticket == next) {
+				break
+			}
+			a.deferred, a.deadline = false, time.Now().Add(routePatience)
+		}
+		if first.ticket == next {
+			next++
+		}
 		why, sent := f.resend(&first)
 		if !sent && why == "" {
 			if time.Now().Before(f.s.Replies.find(first.ticket).deadline) {
@@ -193,7 +216,7 @@ func (f *inflight) retryAll() {
 			}
 			why = errNodeBusy
 		}
-		r.list = slices.Delete(r.list, 0, 1)
+		r.list[0], r.list = retry{}, r.list[1:]
 		if !sent {
 			f.fail(first.ticket, why)
 		}
@@ -204,6 +227,10 @@ func (f *inflight) retryAll() {
 // resend sends a command to its shard. If it is not sent, why is the error that the client gets, or empty if the
 // command can be retried.
 func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
+	if r.cmd.Route != command.RouteSingle {
+		f.resendCall(r)
+		return "", true
+	}
 	srv, w := f.s.Server, f.s.w
 	index := srv.Env.Slots.Shard(r.slot)
 	assigned, h := &f.dir.Assignments[index], srv.Env.Shards[index]
@@ -230,11 +257,12 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	case h.Owner() != 0: // the shard has not arrived here yet
 		return "", false
 	}
+	a := f.s.Replies.find(r.ticket)
 	f.tell(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
-		Client: r.client,
+		Client: r.client, Allowance: a.allowance,
 	}, r.ticket)
-	f.departed(r.ticket)
+	f.departed(a)
 	return "", true
 }
 

@@ -24,6 +24,10 @@ type inflight struct {
 	anywhere bool
 
 	sent int // how many were sent to their shards, without those in retries
+	// burst numbers the sets of requests that are in flight together, see wire.Burst.
+	burst uint64
+	// sagaBytes is the size of the replies to sagas since no command was in flight.
+	sagaBytes int
 
 	retries *retries
 	post    func(func()) // posts.always, as sagas are given it
@@ -36,6 +40,7 @@ func (f *inflight) begin(info *command.Info) (ticket uint64) {
 	if r.len() == 0 {
 		f.dir, f.keys = f.s.Server.Env.Where.Load(), r.memory.keys.take()
 		f.s.w.waiting++
+		f.burst, f.sagaBytes = f.burst+1, 0
 	}
 	ticket = r.push(info)
 	if r.muted || r.Mode != ReplyOn {

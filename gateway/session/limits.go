@@ -46,7 +46,7 @@ func (s *Session) closeOverLimit() {
 }
 
 const (
-	errOOM        reply.Error = "OOM command not allowed when used memory > 'maxmemory'."
+	errOOM                    = reply.ErrOOM
 	errNoReplicas reply.Error = "NOREPLICAS Not enough good replicas to write."
 	errDiskFull   reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
 	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +

@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -30,10 +31,13 @@ type awaited struct {
 	from, to int  // where it is in stash then
 	end      int  // in behind, of the replies that follow directly
 
-	sent     bool      // the command was sent to its shard
-	deadline time.Time // for finding the shard, if it was not where the directory said
-	timing   *timing   // nil: it is not timed
-	tell     func()    // ends its batch, see Copies.Batch; nil: it has none
+	sent     bool // the command was sent to its shard
+	deferred bool // it waits until the client has read earlier replies, see peer.Asker
+	// allowance is engine.Probation if the command was in flight when the connection to its node broke.
+	allowance engine.Allowance
+	deadline  time.Time // for finding the shard, if it was not where the directory said
+	timing    *timing   // nil: it is not timed
+	tell      func()    // ends its batch, see Copies.Batch; nil: it has none
 }
 
 // Bounds of one connection's pipe.

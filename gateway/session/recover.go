@@ -54,6 +54,7 @@ func (s *Session) panicked(p any, at spot) {
 // failedIn replaces what a handler that panicked has written by an error.
 func (r *router) failedIn(out *reply.Writer, start int, why reply.Error) {
 	r.release()
+	out.EndLimit()
 	out.Buf = out.Buf[:start]
 	out.Error(why)
 }

@@ -138,6 +138,9 @@ func (z *sizes) Replied(i uint64, content []byte) {
 // Refused implements peer.Asker.
 func (z *sizes) Refused(uint64, []byte) { z.answered() }
 
+// Deferred implements peer.Asker.
+func (z *sizes) Deferred(uint64, []byte) { z.answered() }
+
 // Unknown implements peer.Asker.
 func (z *sizes) Unknown(uint64, []byte) { z.answered() }
 

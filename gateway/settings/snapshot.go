@@ -83,6 +83,19 @@ func (s *Store) clientMemory() int64 {
 	return 0
 }
 
+// maxReply returns the reply limit in bytes. Unless proto-max-reply-len is set, it is a quarter of maxmemory within
+// fixed bounds, because a growing reply briefly takes up to three times its size.
+func (s *Store) maxReply() int {
+	const least, most = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
+	if n := s.number("proto-max-reply-len"); n > 0 {
+		return int(min(max(n, least), most))
+	}
+	if memory := s.number("maxmemory"); memory > 0 {
+		return int(min(max(memory/4, engine.MinAutoMaxReply), engine.DefaultMaxReply))
+	}
+	return engine.DefaultMaxReply
+}
+
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
 	lfu, follows := policy.LFU(), s.master() != nil
@@ -91,6 +104,7 @@ func (s *Store) engine() *engine.Config {
 	}
 	return &engine.Config{
 		MaxBulkLen:       s.number("proto-max-bulk-len"),
+		MaxReply:         s.maxReply(),
 		HashMaxEntries:   int(s.number("hash-max-listpack-entries")),
 		HashMaxValue:     int(s.number("hash-max-listpack-value")),
 		ListMaxSize:      int(s.number("list-max-listpack-size")),

@@ -100,6 +100,7 @@ var table = slices.Concat([]parameter{
 		start: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"},
 	{name: "client-query-buffer-limit", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, start: "1073741824"},
 	{name: "proto-max-bulk-len", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, start: "536870912"},
+	{name: "proto-max-reply-len", kind: anyBytes, start: "0"}, // 0: derived from maxmemory, see Store.maxReply
 	{name: "enable-debug-command", scope: node, kind: choice{"no", "yes", "local"}, start: "no", immutable: true},
 	{name: "unixsocket", scope: node, kind: words{}, immutable: true},
 	{name: "unixsocketperm", scope: node, kind: fileMode{}, start: "0", immutable: true},

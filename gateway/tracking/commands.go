@@ -223,11 +223,18 @@ func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, fou
 	}, func(r *session.LocalCall, _ any) { r.Out.OK() })
 }
 
+// maxPrefixes is how many prefixes one client may track, because every pair of them is checked for an overlap.
+const maxPrefixes = 4096
+
+const errManyPrefixes reply.Error = "ERR too many prefixes for a single client"
+
 // suits tells why a client cannot go from one mode, nil: none, to another.
 func suits(was, mode *session.Tracking) reply.Error {
 	switch {
 	case !mode.Broadcast && len(mode.Prefixes) > 0:
 		return errPrefix
+	case len(mode.Prefixes) > maxPrefixes || was != nil && len(was.Prefixes)+len(mode.Prefixes) > maxPrefixes:
+		return errManyPrefixes
 	case was != nil && was.Broadcast != mode.Broadcast:
 		return errSwitchBcast
 	case mode.Broadcast && (mode.OptIn || mode.OptOut):

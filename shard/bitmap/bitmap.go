@@ -47,20 +47,23 @@ func offset(c *engine.Ctx, arg []byte, width int64) (at int64, ok bool) {
 
 // stretch returns the string of the key, made to hold bit number last, and
 // whether it had to be made or made longer. ok is false, and the error written,
-// if the key holds another type.
+// if the key holds another type or there is no memory for it.
 func stretch(c *engine.Ctx, last int64) (val []byte, longer, ok bool) {
 	r, ok := c.FindString()
 	if !ok {
 		return nil, false, false
 	}
 	n := int(last>>3) + 1
+	var scratch [20]byte
+	had := len(text(c, r, &scratch))
+	if !c.MayPad(n - had) {
+		return nil, false, false
+	}
 	if r == 0 {
 		val = c.KS.PutString(&c.Key, 0, keyspace.Edited, n, 0)
 		clear(val)
 		return val, true, true
 	}
-	var scratch [20]byte
-	had := len(c.StringBytes(r, &scratch))
 	return str.Edit(c, r, n, n), n > had, true
 }
 

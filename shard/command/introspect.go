@@ -18,6 +18,10 @@ func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 		w.Error(reply.ErrSyntax)
 		return
 	}
+	if len(filter) > 0 && glob.TooComplex(filter[len(filter)-1]) {
+		w.Error(reply.ErrPatternTooComplex)
+		return
+	}
 	var names []string
 	for _, info := range t.all {
 		if info.Flags&Internal == 0 && admits(info) {

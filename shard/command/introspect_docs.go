@@ -20,6 +20,9 @@ func (t *Table) WriteDocs(w *reply.Writer, names [][]byte) {
 func writeDocs(w *reply.Writer, infos []*Info) {
 	w.Map(len(infos))
 	for _, info := range infos {
+		if w.Exceeded() {
+			return
+		}
 		w.BulkString(info.FullName)
 		info.writeDocs(w)
 	}

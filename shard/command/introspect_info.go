@@ -17,6 +17,9 @@ func (t *Table) WriteInfo(w *reply.Writer, names [][]byte) {
 	}
 	w.Array(len(names))
 	for _, name := range names {
+		if w.Exceeded() {
+			return
+		}
 		if info := t.Named(name); info != nil {
 			info.writeInfo(w)
 		} else {

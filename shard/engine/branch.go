@@ -281,16 +281,27 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		defer e.feed.Ran(b.inFeed(), b.reads)
 	}
 	w := &e.branches.writer
-	*w = reply.Writer{Proto: t.Proto, Buf: t.Out}
+	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Budget: t.Budget}
 	if t.Mute {
 		w.Buf = e.branches.waste[:0]
+	} else if !w.Limited() {
+		w.Limit(e.cfg.ReplyLimit(t.Allowance))
 	}
 	for i := range t.Steps {
 		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > FewSteps {
 			e.prefetch(t.Steps[i:])
 		}
+		if t.Mute { // nobody reads the replies, so they need not add up
+			w.Buf = w.Buf[:0]
+			w.Limit(e.cfg.ReplyLimit(t.Allowance))
+		}
 		step, from := &t.Steps[i], len(w.Buf)
-		e.sagaStep(b, step, w, t.Now)
+		e.ctx.left = false
+		if e.sagaStep(b, step, w, t); e.ctx.left || w.Exceeded() {
+			w.Exceed() // so that the round's remaining tasks stop at their first step
+			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
+			return
+		}
 		if !step.Expect.MetBy(w.Buf[from:]) {
 			w.Buf = nil
 			return
@@ -300,7 +311,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		}
 	}
 	if !t.Mute {
-		t.Out, t.Errs = w.Buf, w.Errs
+		t.Out, t.Errs, t.Budget = w.Buf, w.Errs, w.Budget
 	} else if cap(w.Buf) <= maxWaste {
 		e.branches.waste = w.Buf
 	}
@@ -324,9 +335,12 @@ func (e *Engine) prefetch(steps []SagaStep) {
 	e.branches.prefetcher.Fetch()
 }
 
-func (e *Engine) sagaStep(b *branch, s *SagaStep, w *reply.Writer, now int64) {
+func (e *Engine) sagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	r := &e.branches.request
-	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: now, Client: s.Client}
+	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: s.Client}
+	if t.Allowance == Probation && s.Each == nil {
+		r.Most = probationElements
+	}
 	if s.Each != nil {
 		e.StepEach(r, s.Each, &b.journal)
 		return

@@ -6,6 +6,7 @@ import "github.com/troupedb/troupe/shard/keyspace"
 // without dashes.
 type Config struct {
 	MaxBulkLen       int64 // proto-max-bulk-len, bytes
+	MaxReply         int   // proto-max-reply-len, bytes; 0: DefaultMaxReply
 	HashMaxEntries   int   // hash-max-listpack-entries
 	HashMaxValue     int   // hash-max-listpack-value, bytes
 	ListMaxSize      int   // list-max-listpack-size: entries, or -1..-5 for 4..64 KiB
@@ -39,6 +40,7 @@ type Eviction struct {
 func DefaultConfig() *Config {
 	return &Config{
 		MaxBulkLen:     512 << 20,
+		MaxReply:       DefaultMaxReply,
 		HashMaxEntries: 512, HashMaxValue: 64,
 		ListMaxSize:    -2,
 		SetMaxIntset:   512,

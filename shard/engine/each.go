@@ -32,7 +32,7 @@ func (e *Engine) StepEach(r *Request, names words.Packed, j *keyspace.Journal) {
 	e.advance(r.Now)
 	e.KS.Record(j)
 	defer e.KS.Record(nil)
-	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-from < maxEachReply; n++ {
+	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-from < maxEachReply && !r.Out.Exceeded(); n++ {
 		if n%keyspace.MaxPrefetch == 0 {
 			e.fetchNames(r.DB, names)
 		}

@@ -131,6 +131,11 @@ type Request struct {
 	Client Client
 	// Most, if not 0, is about how many elements the command may handle, as an event loop waits for it, see Ctx.Long.
 	Most int
+	// Allowance selects the limits of a read that is not part of a saga.
+	Allowance Allowance
+	// Admit, if not nil, is called before a request runs that has waited at a lock. If it returns false, the request
+	// is refused.
+	Admit func() bool
 	// Done is called once the reply is in Out, if the request had to wait. Without Done it
 	// cannot wait: see Handle.
 	Done func()
@@ -161,7 +166,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		r.Out.Error(reply.ErrShardFull)
 		return false
 	}
-	if e.run(r); e.ctx.left {
+	if e.runAlone(r); e.ctx.left {
 		return true
 	}
 	e.done(r.Out)
@@ -195,6 +200,7 @@ func (e *Engine) HandleMessage(r *Request) {
 
 // fail replies with an error to a request whose command has panicked.
 func (r *Request) fail() {
+	r.Out.EndLimit()
 	r.Out.Buf = r.Out.Buf[:0]
 	r.Out.Error(reply.ErrInternal)
 	r.Done()
@@ -282,8 +288,8 @@ func (e *Engine) runWaited(r *Request) {
 			r.fail()
 		}
 	}()
-	if r.Refused = e.closed || e.expelling; !r.Refused {
-		e.run(r)
+	if r.Refused = e.closed || e.expelling || r.Admit != nil && !r.Admit(); !r.Refused {
+		e.runAlone(r)
 		e.done(r.Out)
 	}
 	survived = true

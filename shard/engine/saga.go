@@ -35,6 +35,8 @@ type Order struct {
 	Shares bool
 	Mute   bool   // the replies are not needed
 	Work   []Work // on different shards
+	// Allowance selects the limit on the replies.
+	Allowance Allowance
 	// Prepare, if not empty, asks the participant to prepare: after the round it must neither commit
 	// nor abort before it knows the decision. It has the processes of all participants.
 	Prepare []directory.Process
@@ -208,6 +210,8 @@ const (
 	// AnswerDoubt: another saga has locked a key, and its outcome is only known once a node is back that is down.
 	// This one must abort.
 	AnswerDoubt
+	// AnswerTooLarge means that the steps exceeded the order's allowance. The saga must abort.
+	AnswerTooLarge
 
 	// Not from a participant, but from the coordinator's own node, which did not send the order:
 

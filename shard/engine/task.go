@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/troupedb/troupe/shard/locks"
+import (
+	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/reply"
+)
 
 // Task is an order of a saga's participant to one shard of its node: to run steps, or to end
 // the saga.
@@ -18,6 +21,8 @@ type Task struct {
 	Proto  uint8
 	Shares bool
 	Mute   bool
+	// Allowance selects the limit on the replies, which is shared with earlier tasks through Outcome.Budget.
+	Allowance Allowance
 	// Done is called, while the shard runs, at the end of a task that was Waiting.
 	Done func(*Task)
 
@@ -33,6 +38,8 @@ type Outcome struct {
 	Ends  []int
 	Errs  uint64 // error replies among them
 	Wrote bool   // the saga has changed something here
+	// Budget is what remains of the limit on Out. If it is the zero value, the task starts a new limit.
+	Budget reply.Budget
 }
 
 // TaskKind tells what a Task asks for.
@@ -61,12 +68,15 @@ const (
 	Elsewhere
 	// Doubtful: a saga has locked a key, and its outcome is only known once another node is back.
 	Doubtful
+	// TooLarge means that the steps exceeded the task's allowance. The saga must abort.
+	TooLarge
 )
 
 // Post returns a copy with its own memory, which can be carried out later.
 func (t *Task) Post() *Task {
 	own := *t
 	own.Work, own.Out, own.Ends, own.posted = t.own(), nil, nil, true
+	own.Budget = reply.Budget{}
 	return &own
 }
 

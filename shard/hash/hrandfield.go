@@ -122,7 +122,9 @@ func (h *Hash) writeDraws(w *fieldWriter, n int64) {
 		return
 	}
 	intn, next := w.c.Rand.Intn, w.c.Rand.Uint64
-	w.header(int(n))
+	if w.c.Slice.Begins() {
+		w.header(int(n))
+	}
 	for l.Next() {
 		w.pair(h.random(intn, next))
 	}

@@ -69,6 +69,7 @@ func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	run(ctx)
 	counts := r.always || ctx.Engine().Changes > changes+c.Expired // Redis also propagates a write of what was there
 	switch failed := ctx.Out.Errs > errs; {
+	case ctx.Out.Exceeded(): // the reply is incomplete, and its saga will be undone
 	case c.Count == 0 && (failed || !counts):
 	case failed: // half done
 		c.Keys = append(c.Keys, c.key)

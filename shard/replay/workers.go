@@ -1,7 +1,9 @@
 package replay
 
 import (
+	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -66,11 +68,20 @@ func (w *worker) run() {
 
 // all carries out at most keyspace.MaxPrefetch changes. The memory for their lookups is prefetched together.
 func (w *worker) all(changes []change) {
+	defer w.containPanic()
 	if len(changes) > 1 {
 		w.prefetch(changes)
 	}
 	for i := range changes {
 		w.do(&changes[i])
+	}
+}
+
+// containPanic turns a panic into an error of the replay. Every replica applies the same records, so a record that
+// triggers a defect would otherwise end all their processes, and with them the shards of which they are the primary.
+func (w *worker) containPanic() {
+	if p := recover(); p != nil {
+		w.err.CompareAndSwap(nil, new(fmt.Errorf("panic while applying a log record: %v\n%s", p, debug.Stack())))
 	}
 }
 

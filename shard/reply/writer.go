@@ -28,6 +28,7 @@ type Writer struct {
 	// Lent, if not nil, takes large strings where a step only reads them, instead of copies. They
 	// are the shard's memory, and valid until the program's next write.
 	Lent *[][]byte
+	Budget
 }
 
 // Resp3 tells whether the reader of this reply speaks RESP3.
@@ -37,7 +38,11 @@ func (w *Writer) Resp3() bool { return w.Proto == RESP3 }
 func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
 
 // Simple appends a status reply; s must hold no line break.
-func (w *Writer) Simple(s string) { w.Buf = redcon.AppendString(w.Buf, s) }
+func (w *Writer) Simple(s string) {
+	if w.fits(len(s)) {
+		w.Buf = redcon.AppendString(w.Buf, s)
+	}
+}
 
 // Error appends e as an error reply.
 func (w *Writer) Error(e Error) {
@@ -49,6 +54,9 @@ func (w *Writer) Error(e Error) {
 
 // Int appends an integer reply.
 func (w *Writer) Int(n int64) {
+	if !w.fits(0) {
+		return
+	}
 	if n >= 0 && n <= 9 {
 		w.Buf = append(w.Buf, ':', byte('0'+n), '\r', '\n')
 		return
@@ -58,6 +66,9 @@ func (w *Writer) Int(n int64) {
 
 // Bulk appends a bulk string.
 func (w *Writer) Bulk(b []byte) {
+	if !w.fits(len(b)) {
+		return
+	}
 	w.bulkHeader(len(b))
 	w.Buf = bulk.Append(w.Buf, b)
 	w.Buf = append(w.Buf, '\r', '\n')
@@ -65,6 +76,9 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkString appends a bulk string.
 func (w *Writer) BulkString(s string) {
+	if !w.fits(len(s)) {
+		return
+	}
 	w.bulkHeader(len(s))
 	w.Buf = append(w.Buf, s...)
 	w.Buf = append(w.Buf, '\r', '\n')
@@ -97,6 +111,9 @@ func (w *Writer) length(n int) {
 
 // Null appends the absence of a value: $-1, or _ in RESP3.
 func (w *Writer) Null() {
+	if !w.fits(0) {
+		return
+	}
 	if w.Resp3() {
 		w.Buf = append(w.Buf, "_\r\n"...)
 		return
@@ -106,6 +123,9 @@ func (w *Writer) Null() {
 
 // NullArray appends the absence of an array: *-1, or _ in RESP3.
 func (w *Writer) NullArray() {
+	if !w.fits(0) {
+		return
+	}
 	if w.Resp3() {
 		w.Buf = append(w.Buf, "_\r\n"...)
 		return
@@ -152,6 +172,9 @@ func (w *Writer) Push(n int) {
 }
 
 func (w *Writer) aggregate(kind byte, n int) {
+	if !w.fits(0) {
+		return
+	}
 	w.Buf = append(w.Buf, kind)
 	w.length(n)
 }
@@ -171,6 +194,9 @@ func (w *Writer) Coordinate(f float64) {
 func (w *Writer) double(text []byte) {
 	if !w.Resp3() {
 		w.Bulk(text)
+		return
+	}
+	if !w.fits(len(text)) {
 		return
 	}
 	w.Buf = append(w.Buf, ',')
@@ -210,6 +236,9 @@ func (w *Writer) Verbatim(format string, text []byte) {
 		w.Bulk(text)
 		return
 	}
+	if !w.fits(len(text)) {
+		return
+	}
 	w.Buf = append(w.Buf, '=')
 	w.length(len(text) + len(format) + 1)
 	w.Buf = append(w.Buf, format...)
@@ -219,4 +248,8 @@ func (w *Writer) Verbatim(format string, text []byte) {
 }
 
 // Raw appends replies that are encoded already.
-func (w *Writer) Raw(b []byte) { w.Buf = append(w.Buf, b...) }
+func (w *Writer) Raw(b []byte) {
+	if w.fits(len(b)) {
+		w.Buf = append(w.Buf, b...)
+	}
+}

@@ -11,9 +11,6 @@ import (
 const (
 	// MaxDraws bounds a negative count: about a second of the shard's time.
 	MaxDraws = 1 << 24
-	// MaxBytes bounds the reply to a negative count, which is built whole and
-	// which repetition may make larger than the data: Redis's limit of one bulk.
-	MaxBytes = 512 << 20
 	// drawFactor: when fewer than one in drawFactor elements are wanted, drawing
 	// until they are distinct costs less than a walk over all.
 	drawFactor = 3
@@ -40,30 +37,32 @@ func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 
 // Limit counts down draws with repetition.
 type Limit struct {
-	out   *reply.Writer
-	start int
-	left  int64
+	out  *reply.Writer
+	left int
 }
 
-// Start makes the Limit of n draws whose reply begins here, or writes the error.
+// drawAsReads is how many elements are read in sequence in the time that a draw from a listpack takes.
+const drawAsReads = 16
+
+// Start returns the Limit for n draws, or for the part of them that c.Slice asks for. If ok is false, the command must
+// return: either the error has been written, or it takes too long for an event loop and runs again in slices. The
+// caller writes the header of the reply only if c.Slice.Begins.
 func Start(c *engine.Ctx, n int64) (l Limit, ok bool) {
 	if n > MaxDraws {
 		c.Out.Error(reply.ErrOutOfRange)
 		return l, false
 	}
-	return Limit{out: c.Out, start: len(c.Out.Buf), left: n}, true
+	if c.Long(int(n) * drawAsReads) {
+		return l, false
+	}
+	_, count := c.Slice.Window(int(n))
+	return Limit{out: c.Out, left: count}, true
 }
 
-// Next tells whether another element is to be drawn. Where the reply has become
-// too large it is replaced by an error.
+// Next tells whether another element is to be drawn.
 func (l *Limit) Next() bool {
-	if len(l.out.Buf)-l.start > MaxBytes {
-		l.out.Buf = l.out.Buf[:l.start]
-		l.out.Error(reply.ErrOutOfRange)
-		return false
-	}
 	l.left--
-	return l.left >= 0
+	return l.left >= 0 && !l.out.Exceeded()
 }
 
 // Few tells whether n distinct elements of size are better drawn than chosen by

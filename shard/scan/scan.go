@@ -62,7 +62,10 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 				return o, false
 			}
 		case c.Is(i, "MATCH"):
-			o.pattern = c.Args[i+1]
+			if o.pattern = c.Args[i+1]; glob.TooComplex(o.pattern) {
+				c.Out.Error(reply.ErrPatternTooComplex)
+				return o, false
+			}
 			if string(o.pattern) == "*" {
 				o.pattern = nil
 			}

@@ -76,7 +76,9 @@ func (s *Set) writeDraws(c *engine.Ctx, n int64) {
 	if !ok {
 		return
 	}
-	c.Out.Array(int(n))
+	if c.Slice.Begins() {
+		c.Out.Array(int(n))
+	}
 	for l.Next() {
 		c.Out.Bulk(s.Random(c.Rand))
 	}

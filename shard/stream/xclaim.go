@@ -1,6 +1,8 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -71,7 +73,7 @@ func xclaim(c *engine.Ctx) {
 		ids = append(ids, id)
 	}
 	last, ok := k.options(c, i)
-	if !ok {
+	if !ok || !k.just && repeats(ids) && !c.ReplyFits(func(w *reply.Writer) { k.s.writeEntries(w, ids) }) {
 		return
 	}
 	if last.Compare(k.group.last) > 0 {
@@ -79,6 +81,9 @@ func xclaim(c *engine.Ctx) {
 	}
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
+		if c.Out.Exceeded() {
+			return // only in a saga, which is undone
+		}
 		d := k.group.pending.get(id)
 		if _, there := k.s.entries.get(id); !there {
 			if d != nil {
@@ -93,6 +98,20 @@ func xclaim(c *engine.Ctx) {
 		n++
 	}
 	c.Out.ArrayAt(start, n)
+}
+
+// repeats reports whether an ID occurs more than once.
+func repeats(ids []ID) bool {
+	return len(ids) > 1 && len(slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))) < len(ids)
+}
+
+// writeEntries appends the entries with these IDs, which is the most that XCLAIM can reply.
+func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
+	for i := 0; i < len(ids) && !w.Exceeded(); i++ {
+		if e, there := s.entries.get(ids[i]); there {
+			writeEntry(w, &e)
+		}
+	}
 }
 
 // claimFor returns the claim on the group that the arguments name, or writes the error.

@@ -29,7 +29,7 @@ func AppendAnswer(dst []byte, a *engine.Answer) []byte {
 		for _, end := range a.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
 		}
-	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt:
+	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt, engine.AnswerTooLarge:
 		dst = binary.AppendUvarint(dst, uint64(a.Round))
 	case engine.AnswerHanded:
 		dst = binary.AppendUvarint(dst, uint64(a.Shard))
@@ -54,13 +54,13 @@ func ParseAnswerInto(a *engine.Answer, b []byte, shards int) error {
 	}
 	if kind == committedAndKept {
 		a.Kind, a.Kept = engine.AnswerCommitted, true
-	} else if a.Kind > engine.AnswerDoubt {
+	} else if a.Kind > engine.AnswerTooLarge {
 		in.fail()
 	}
 	switch a.Kind {
 	case engine.AnswerRan:
 		in.ran(a)
-	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt:
+	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt, engine.AnswerTooLarge:
 		a.Round = uint32(in.upTo(1<<32 - 1))
 	case engine.AnswerHanded:
 		a.Shard, a.DB = in.upTo(uint64(shards-1)), int(in.db())

@@ -43,7 +43,7 @@ func AppendOrder(dst []byte, o *engine.Order) []byte {
 
 func appendRun(dst []byte, o *engine.Order) []byte {
 	dst = binary.AppendUvarint(dst, uint64(o.Round))
-	dst = appendBool(appendBool(append(dst, o.Proto), o.Shares), o.Mute)
+	dst = appendBool(appendBool(append(dst, o.Proto, byte(o.Allowance)), o.Shares), o.Mute)
 	dst = binary.AppendUvarint(dst, uint64(len(o.Prepare)))
 	for _, p := range o.Prepare {
 		dst = binary.AppendUvarint(dst, uint64(p))
@@ -195,6 +195,7 @@ func (r *Orders) Release() {
 func (r *Orders) run(in *reader, table *command.Table) {
 	o := &r.order
 	o.Round, o.Proto = uint32(in.upTo(1<<32-1)), in.byte()
+	o.Allowance = engine.Allowance(in.upTo(uint64(engine.Unlimited)))
 	o.Shares, o.Mute = in.byte() != 0, in.byte() != 0
 	o.Prepare = sized(o.Prepare, in.count(1))
 	for i := range o.Prepare {

@@ -23,7 +23,20 @@ type Request struct {
 	Client engine.Client
 	// User is the name of the user whose rules a call must obey, nil: it may do everything.
 	User []byte
+	// Allowance is engine.Normal or engine.Probation.
+	Allowance engine.Allowance
+	// Burst is the zero value unless the client has other requests in flight.
+	Burst Burst
 }
+
+// Burst identifies the requests that one client sends together, without waiting for their replies. Numbers start at 1.
+type Burst struct{ Client, Number uint64 }
+
+// Flags that are added to the protocol version.
+const (
+	inBurst     = 4 // the Burst follows
+	onProbation = 8
+)
 
 // What is added to the version of the protocol if the client's id follows.
 const (
@@ -50,8 +63,17 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.User != nil {
 		proto |= clientUser
 	}
-	if dst = append(dst, byte(r.DB), proto); proto != r.Proto {
+	if r.Burst.Number != 0 {
+		proto |= inBurst
+	}
+	if r.Allowance == engine.Probation {
+		proto |= onProbation
+	}
+	if dst = append(dst, byte(r.DB), proto); proto&clientFlags != 0 {
 		dst = binary.AppendUvarint(dst, r.Client.ID)
+	}
+	if proto&inBurst != 0 {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Burst.Client), r.Burst.Number)
 	}
 	if r.User != nil {
 		dst = appendBytes(dst, r.User)
@@ -90,10 +112,18 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	r.Cmd = in.command(table)
 	r.DB = int(in.byte())
 	proto := in.byte()
-	if r.Proto, r.Client = proto&^clientFlags, (engine.Client{}); proto != r.Proto {
+	if r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), (engine.Client{}); proto&clientFlags != 0 {
 		r.Client = engine.Client{
 			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0, Untouched: proto&clientUntouched != 0,
 		}
+	}
+	if r.Burst = (Burst{}); proto&inBurst != 0 {
+		if r.Burst = (Burst{in.uint(), in.uint()}); r.Burst.Number == 0 {
+			in.fail()
+		}
+	}
+	if r.Allowance = engine.Normal; proto&onProbation != 0 {
+		r.Allowance = engine.Probation
 	}
 	if r.User = nil; proto&clientUser != 0 {
 		if r.User = in.bytes(); r.User == nil {
@@ -147,6 +177,6 @@ func (r *reader) args(into [][]byte) [][]byte {
 func (r *Request) Run(out *reply.Writer, now int64) engine.Request {
 	return engine.Request{
 		Cmd: r.Cmd, DB: r.DB, Slot: r.Slot, Key: r.Cmd.KeyPos, Args: r.Args, Out: out, Now: now, Epoch: r.Epoch,
-		Client: r.Client,
+		Client: r.Client, Allowance: r.Allowance,
 	}
 }

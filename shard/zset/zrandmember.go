@@ -94,7 +94,9 @@ func writeDraws(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
 	if !ok {
 		return
 	}
-	announce(c, int(count), withScores)
+	if c.Slice.Begins() {
+		announce(c, int(count), withScores)
+	}
 	for draws.Next() {
 		writeRandom(c, z, withScores)
 	}

@@ -116,3 +116,29 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	}
 	return pattern, true
 }
+
+// MaxBacktrack is the most bytes of a pattern that Match may have to read for one byte of the string.
+const MaxBacktrack = 512
+
+// TooComplex reports whether matching the pattern can take more than MaxBacktrack steps for each byte of the string.
+// That is the case if a class, a run of stars or the part between two stars is longer than that. Commands refuse such
+// patterns, because the time for one match would be the product of two lengths that the client chooses.
+func TooComplex(pattern []byte) bool {
+	if len(pattern) <= MaxBacktrack {
+		return false
+	}
+	segment := -1 // where the part after the last star begins
+	for p := 0; p < len(pattern); {
+		next := skipStars(pattern, p)
+		if next > p {
+			segment = next
+		} else {
+			next, _ = matchOne(pattern, p, 0, false)
+		}
+		if next-p > MaxBacktrack || segment >= 0 && next-segment > MaxBacktrack {
+			return true
+		}
+		p = next
+	}
+	return false
+}

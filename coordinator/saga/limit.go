@@ -1,0 +1,103 @@
+package saga
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// The reply of a saga is limited as a whole, and so are the replies of each round of steps and of each redis.call. A
+// saga that exceeds a limit is undone, so a write whose reply is too large neither loses data nor is misreported.
+
+// tooLarge unwinds a program that has exceeded the reply limit.
+type tooLarge struct{}
+
+// ReplyLimit returns how many bytes the reply of the running program may have, or 0 if there is no limit.
+func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Allowance) }
+
+// Require aborts the saga with reply.ErrTooLarge if n bytes exceed the reply limit. Programs call it before they
+// allocate memory whose size the request can multiply.
+func (t *Tx) Require(n int) {
+	if limit := t.ReplyLimit(); limit > 0 && n > limit {
+		panic(tooLarge{})
+	}
+}
+
+// checkLimit aborts the saga if w has exceeded its limit. An incomplete reply must never be parsed.
+func checkLimit(w *reply.Writer) {
+	if w.Exceeded() {
+		panic(tooLarge{})
+	}
+}
+
+// copiesData reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply limit,
+// because it is no larger than the data. BITOP of thirty large bitmaps is an example.
+func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
+	if w != &t.scratch && w.Lent == nil || t.Call.Allowance == engine.Probation {
+		return false
+	}
+	seen := make(map[string]bool, len(steps))
+	for i := range steps {
+		s := &steps[i]
+		if s.Key == 0 {
+			continue
+		}
+		if s.Each != nil || seen[string(s.Args[s.Key])] {
+			return false
+		}
+		seen[string(s.Args[s.Key])] = true
+	}
+	return true
+}
+
+// mayExceedLimit reports whether the current round is exempt from the reply limit.
+func (c *Coordinator) mayExceedLimit() bool {
+	return c.run.plan == nil && c.to != nil && c.run.tx.copiesData(c.steps, c.to)
+}
+
+// allowance returns the allowance for the current round. Rounds are examined for an exemption only after one has
+// exceeded the limit, because that is rare and the examination allocates.
+func (c *Coordinator) allowance() engine.Allowance {
+	if c.largeInput && c.mayExceedLimit() {
+		return engine.Unlimited
+	}
+	return c.call.Allowance
+}
+
+// exceeded aborts an attempt whose round was too large for a participant.
+func (c *Coordinator) exceeded() {
+	switch {
+	case c.over: // another participant has already ended this attempt
+	case !c.largeInput && c.mayExceedLimit():
+		c.largeInput, c.over = true, true
+	default:
+		c.failTooLarge()
+	}
+}
+
+// failTooLarge aborts the saga for good.
+func (c *Coordinator) failTooLarge() { c.failure, c.over = c.call.Allowance.Refusal(), true }
+
+// noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,
+// because those steps may have caused the failure. The calls of a group keep the mark when they run separately.
+func (c *Coordinator) noteFailedParticipants() {
+	if len(c.links) == 0 {
+		return
+	}
+	d := c.env.directory()
+	failed := func(l link) bool {
+		m := d.Member(l.to)
+		return l.sent && l.to != d.Self && (l.lost || m == nil || m.Process != l.process || m.State == directory.Down)
+	}
+	if !slices.ContainsFunc(c.links, failed) {
+		return
+	}
+	c.call.Allowance = engine.Probation
+	if g := c.call.Group; g != nil {
+		for i := range g.Calls {
+			g.Calls[i].Allowance = engine.Probation
+		}
+	}
+}

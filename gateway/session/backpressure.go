@@ -1,0 +1,70 @@
+package session
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/wire"
+)
+
+// This file is the gateway's side of the flow control for pipelines. See peer/burst.go for the protocol.
+
+// tag completes a request with what its node needs to know about the ticket.
+func (f *inflight) tag(r *wire.Request, a *awaited) {
+	if r.Allowance = a.allowance; f.s.Replies.len() > 1 {
+		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
+	}
+}
+
+// Deferred implements peer.Asker.
+func (f *inflight) Deferred(ticket uint64, request []byte) {
+	f.s.posts.guard(func() { f.deferRequest(ticket, request, wire.ParseRequest) })
+}
+
+// Deferred implements peer.Asker.
+func (d *delegated) Deferred(ticket uint64, request []byte) {
+	d.s.w.driving-- // until it is sent again
+	d.s.posts.guard(func() { (*inflight)(d).deferRequest(ticket, request, wire.ParseCall) })
+}
+
+// deferRequest queues a request to be sent again when the client has read the replies before it.
+func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte, *command.Table, *wire.Request) error) {
+	var r wire.Request
+	a := f.s.Replies.find(ticket)
+	if a == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {
+		f.fail(ticket, errNodeBusy) // the peer has not returned what it was sent
+		return
+	}
+	a.deferred, a.deadline = true, time.Time{} // waiting for the client does not count towards routePatience
+	if f.retries != nil {
+		f.retries.wait, f.retries.due = 0, time.Time{}
+	}
+	f.retry(ticket, keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client})
+}
+
+// backlogged reports whether a deferred request must keep waiting. inOrder means that all earlier replies have arrived
+// or are on their way, so that this request's reply will not have to wait for a deferred one.
+func (r *Replies) backlogged(inOrder bool) bool {
+	unsent := max(int(r.conn.Unsent()), len(r.conn.W.Buf)) + len(r.ready)
+	return unsent >= netloop.SoftOutput || !inOrder && len(r.stash) >= maxEarly
+}
+
+// admitSagaReply reports whether the reply to a saga may be buffered, and closes the connection if not. Sagas cannot be
+// deferred once they have begun, so this bounds a pipeline of them: their replies may add up to twice the reply limit,
+// unless the client reads fast enough.
+func (f *inflight) admitSagaReply(size int) bool {
+	before := f.sagaBytes
+	if f.sagaBytes += size; before < netloop.SoftOutput {
+		return true
+	}
+	s, r := f.s, &f.s.Replies
+	buffered := max(int(s.Conn.Unsent()), len(s.Conn.W.Buf)) + len(r.ready) + len(r.stash)
+	if s.Conn.Closing() || min(before, buffered) <= 2*s.Server.Env.Config.Load().ReplyLimit(engine.Normal) {
+		return true
+	}
+	s.Server.Stats.OutputDisconnects.Add(1)
+	s.Conn.Close()
+	return false
+}

@@ -1,0 +1,64 @@
+package session_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// TestExpensiveRequestIsNotRetriedAfterFailover checks that cheap reads that were in flight at a failed node are served
+// by the promoted replica, but expensive ones are not, because they may have caused the failure.
+func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
+	tr := newTroupe(t, 3, false)
+	tr.change(func(d *directory.Directory) {
+		d.Copies, d.Members[1].Copies[0] = 2, directory.Copy{Member: 3, Process: 3}
+	})
+	for i := range tr.nodes {
+		tr.follow(i)
+	}
+	lost, near := keyAt(1, 1), keyAt(0, 1)
+	hmget := words(slices.Concat([]string{"HMGET", lost}, slices.Repeat([]string{""}, 250_000))...)
+	refused := "-" + string(reply.ErrNotRetried)
+	cases := []struct {
+		name    string
+		request []byte
+		want    []string
+	}{
+		{"cheap read", words("LRANGE", lost, "0", "-1"), []string{"*[]"}},
+		{"expensive read", hmget, []string{refused}},
+		{"expensive saga", slices.Concat(words("MULTI"), hmget, words("EXEC")), []string{"+OK", "+QUEUED", refused}},
+		{"cheap saga", words("MGET", lost, near), []string{"*[nil nil]"}},
+	}
+	var clients []*rawClient
+	stopped := make(chan struct{})
+	tr.busy(1, 1, func(func(int)) {
+		for i, c := range cases {
+			clients = append(clients, tr.dial(0))
+			before := tr.nodes[1].Server.Streams.Served()
+			clients[i].send(c.request)
+			tr.await(c.name, func() bool { return tr.nodes[1].Server.Streams.Served() > before })
+		}
+		go func() { defer close(stopped); tr.stop(1) }()
+		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Joined(2) })
+	})
+	<-stopped
+	tr.change(func(d *directory.Directory) {
+		d.Members[1].State, d.Members[1].Copies, d.Members[1].Process = directory.Down, [directory.MaxCopies - 1]directory.Copy{}, 4
+		for i := range d.Assignments {
+			if p := &d.Assignments[i]; p.Owner == 2 {
+				p.Owner, p.Epoch, p.Bare = 3, p.Epoch+1, true
+			}
+		}
+	})
+	tr.follow(2)
+	tr.follow(0)
+	for i, c := range cases {
+		for _, want := range c.want {
+			if got := clients[i].read(); got != want {
+				t.Errorf("%s: got %.100q, want %q", c.name, got, want)
+			}
+		}
+	}
+}

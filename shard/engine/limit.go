@@ -1,0 +1,120 @@
+package engine
+
+import (
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Allowance selects the limits under which a request or a round of saga steps runs.
+type Allowance uint8
+
+const (
+	// Normal limits the reply to proto-max-reply-len.
+	Normal Allowance = iota
+	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure,
+	// so it runs again only as far as it is cheap in memory and time. Ordinary commands never reach these limits.
+	Probation
+	// Unlimited is for steps that copy each of their values once, because their replies cannot outgrow the data.
+	Unlimited
+)
+
+const (
+	// DefaultMaxReply is the reply limit in bytes of a node without maxmemory, and MinAutoMaxReply is the lowest
+	// limit that is derived from maxmemory.
+	DefaultMaxReply = 256 << 20
+	MinAutoMaxReply = 64 << 20
+	// probationReply and probationElements are the limits of Probation: bytes of the reply, and Request.Most.
+	probationReply    = 1 << 20
+	probationElements = 1 << 14
+)
+
+// ReplyLimit returns the argument for reply.Writer.Limit. A nil Config has the default limit.
+func (c *Config) ReplyLimit(a Allowance) int {
+	switch {
+	case a == Probation:
+		return probationReply
+	case a == Unlimited:
+		return 0
+	case c == nil || c.MaxReply == 0:
+		return DefaultMaxReply
+	}
+	return c.MaxReply
+}
+
+// Refusal returns the error for a request that exceeds the allowance.
+func (a Allowance) Refusal() reply.Error {
+	if a == Probation {
+		return reply.ErrNotRetried
+	}
+	return reply.ErrTooLarge
+}
+
+// runRead runs a read that is not part of a saga, and replaces a reply that is too large with an error.
+//
+// Writes outside of sagas are not limited, because they have no journal with which they could be undone, and dropping
+// their reply would lose the data that they removed. Their replies are no larger than that data or than one value.
+func (e *Engine) runRead(r *Request) {
+	out := r.Out
+	start, errs := len(out.Buf), out.Errs
+	if r.Allowance == Probation {
+		r.Most = probationElements
+	}
+	out.Limit(e.cfg.ReplyLimit(r.Allowance))
+	e.run(r)
+	if out.EndLimit() || e.ctx.left && r.Allowance == Probation {
+		out.Buf, out.Errs, e.ctx.left = out.Buf[:start], errs, false
+		out.Error(r.Allowance.Refusal())
+	}
+}
+
+// runAlone runs a command that is not part of a saga.
+func (e *Engine) runAlone(r *Request) {
+	if r.Cmd.Flags&command.ReadOnly != 0 {
+		e.runRead(r)
+	} else {
+		e.run(r)
+	}
+}
+
+// ReplyFits reports whether the reply that write produces is within the limit, and replies with an error if it is not.
+// A write command that can repeat a value in its reply calls it before it changes anything.
+func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
+	start := len(c.Out.Buf)
+	if c.Out.Limited() {
+		return true // the command is part of a saga, which is undone if the reply is too large
+	}
+	c.Out.Limit(c.Cfg.ReplyLimit(Normal))
+	write(c.Out)
+	exceeded := c.Out.EndLimit()
+	if c.Out.Buf = c.Out.Buf[:start]; exceeded {
+		c.Out.Error(reply.ErrTooLarge)
+	}
+	return !exceeded
+}
+
+const (
+	// uncheckedPadding is how many zero bytes a command may add to a string without a look at maxmemory.
+	uncheckedPadding = 4 << 10
+	// Padding may take the node over maxmemory by 1/overshootPart of it, or by minOvershoot bytes if that is more,
+	// because Redis lets the last write exceed the limit and evicts afterwards.
+	overshootPart = 4
+	minOvershoot  = 16 << 20
+)
+
+// MayPad reports whether there is memory to extend a string by n zero bytes, and replies with an error if there is not.
+// The check before each command does not cover this, because a request of 30 bytes can allocate 512 MB. An engine that
+// does not know the node's memory use, such as a script's workspace, refuses all large padding under maxmemory.
+func (c *Ctx) MayPad(n int) bool {
+	e, limit := c.engine, c.Cfg.MaxMemory
+	if n <= uncheckedPadding || limit == 0 || c.Cfg.Follows() {
+		return true
+	}
+	if e.memory != nil {
+		weigh(e, 1) // earlier commands of the same transaction have not been counted yet
+		if e.memory.Used()+int64(n) <= limit+max(limit/overshootPart, minOvershoot) {
+			return true
+		}
+	}
+	c.Out.Error(reply.ErrOOM)
+	return false
+}

@@ -1,0 +1,71 @@
+package reply
+
+// A short request can ask for a reply that is far larger than all data, for example by naming one value many times.
+// The Writer is the one place that bounds such replies. Between Limit and EndLimit it drops whatever does not fit and
+// remembers that it did, so commands need no checks of their own. Whoever set the limit discards the incomplete reply.
+
+const (
+	// ErrTooLarge is the response to a command whose reply exceeds the limit.
+	ErrTooLarge Error = "ERR reply exceeds maximum allowed size (proto-max-reply-len); nothing was done"
+	// ErrNotRetried replaces ErrTooLarge for a command that exceeds the tighter limits of a retry after a node failure.
+	ErrNotRetried Error = "ERR the node that was executing this command failed, and the command is too expensive to be " +
+		"retried automatically; nothing was done"
+	// ErrPatternTooComplex is the response to a pattern for which glob.TooComplex is true.
+	ErrPatternTooComplex Error = "ERR pattern is too complex: a class, a run of '*' or the part after a '*' exceeds 512 bytes"
+)
+
+// Budget is the state of a Writer's limit. The zero value is unlimited. It can be copied to another Writer that
+// continues the same buffer.
+type Budget struct {
+	end      int  // the length that Buf may reach, 0 if there is no limit, or overflowed
+	extended bool // one value has already been admitted beyond the limit
+}
+
+// overflowed is the value of Budget.end after something was dropped.
+const overflowed = -1
+
+// scalarSize is an upper bound on the encoded size of an integer, a null, a double or a header.
+const scalarSize = 48
+
+// Limit bounds what is appended from now on to n bytes plus one value of any size, so that every stored value can be
+// read whatever the limit is. If n is 0, there is no limit.
+func (w *Writer) Limit(n int) {
+	if w.Budget = (Budget{}); n > 0 {
+		w.end = len(w.Buf) + n
+	}
+}
+
+// EndLimit removes the limit and reports whether it was exceeded, in which case the reply is incomplete.
+func (w *Writer) EndLimit() (exceeded bool) {
+	exceeded = w.Exceeded()
+	w.Budget = Budget{}
+	return exceeded
+}
+
+// Limited reports whether a limit is in force.
+func (w *Writer) Limited() bool { return w.end != 0 }
+
+// Exceeded reports whether the reply is too large. Long loops use it to stop early.
+func (w *Writer) Exceeded() bool { return w.end != 0 && len(w.Buf) > w.end }
+
+// Exceed marks a limited reply as too large, for callers that know its size before they build it.
+func (w *Writer) Exceed() {
+	if w.end != 0 {
+		w.end = overflowed
+	}
+}
+
+// fits reports whether a value with a payload of n bytes may be appended.
+func (w *Writer) fits(n int) bool {
+	return w.end == 0 || len(w.Buf)+n+scalarSize <= w.end || w.extend(n)
+}
+
+// extend admits the first value that does not fit, and marks the reply as too large at the second.
+func (w *Writer) extend(n int) bool {
+	if w.extended || w.Exceeded() {
+		w.end = overflowed
+		return false
+	}
+	w.end, w.extended = w.end+n+scalarSize, true
+	return true
+}
