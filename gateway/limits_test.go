@@ -224,3 +224,17 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		expect(t, c, "4", "PUBLISH", "news", strings.Repeat("m", 64<<10))
 	}
 }
+
+func TestSentinelEventsCannotBeForged(t *testing.T) {
+	t.Parallel()
+	nodes, clients := troupe(t, 2, 4, false)
+	const reserved, forged = "reserved for Sentinel events", "mymaster 127.0.0.1 1 127.0.0.1 2"
+	for _, c := range clients {
+		for _, channel := range []string{"+switch-master", "+sdown", "-odown", "+slave-reconf-done"} {
+			wantError(t, c, reserved, "PUBLISH", channel, forged)
+			wantError(t, c, reserved, "SPUBLISH", channel, forged)
+			wantError(t, c, reserved, "EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", 1, keysOn(nodes, 0)[0], channel, forged)
+		}
+		expect(t, c, "0", "PUBLISH", "+15551234567", "an ordinary channel")
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway"
 	resp "github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // visitor is a connection whose replies are compared as text.
@@ -289,6 +290,32 @@ func TestConsoleUsers(t *testing.T) {
 		admin.expect("ACL SETUSER one "+c.rules, "OK")
 		if code, text := ask(c.path, ""); code != c.want {
 			t.Errorf("%s after %q: %d %s", c.path, c.rules, code, text)
+		}
+	}
+}
+
+// TestConsoleHidesForeignKeys tries the commands that can name a key without having it as an argument.
+func TestConsoleHidesForeignKeys(t *testing.T) {
+	g, base := paged(t, "secret")
+	admin := visit(t, g, "secret")
+	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
+	admin.expect("ACL SETUSER other on >p ~bank:1 +@all", "OK")
+	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
+	admin.expect("SET bank:1 x", "OK")
+	admin.expect("EVAL return(ARGV[1]) 1 shop:1 bank:1", "bank:1")
+	admin.expect("SORT shop:1 BY bank:* STORE shop:2", "0")
+	var in struct{ Token string }
+	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text), &in) != nil {
+		t.Fatal(text)
+	}
+	for _, line := range []string{
+		"RANDOMKEY", "SLOWLOG GET 100", fmt.Sprint("CLUSTER GETKEYSINSLOT ", slot.Of([]byte("bank:1")), " 10"),
+		`EVAL "return redis.call('KEYS', '*')" 0`, `EVAL_RO "return redis.call('RANDOMKEY')" 1 shop:1`,
+		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE FIGURES 1 0 NAMES", "HOTKEYS GET", "CLIENT LIST",
+	} {
+		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
+		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text, "bank") {
+			t.Errorf("%s: %s", line, text)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
@@ -35,21 +36,60 @@ func hideInView(u *acl.User, text []byte) []byte {
 	for i, f := range v.Findings {
 		if f.Key != "" && !u.MayRead([]byte(f.Key)) {
 			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Say: f.Say, Why: "It is a key that your user may not read."}
+		} else if f.Name == "import" { // the problem may quote a key or a command of the source
+			v.Findings[i].Why = "The details are shown to users who may read all keys."
 		}
 	}
 	text, _ = json.Marshal(&v)
 	return text
 }
 
+// keylessForRestricted lists the commands without key arguments that the console runs for a user who may not read all
+// keys. An entry is the full name of a command, or the name of a container and stands for all its subcommands. Their
+// replies name no keys, or hideInReply filters them. Every other such command is refused, so that a new command cannot
+// leak names by default.
+var keylessForRestricted = map[string]bool{
+	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "cluster": true,
+	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true, "role": true,
+	"command": true, "config": true, "client": true, "latency": true, "sentinel": true, "lastsave": true, "wait": true,
+	"save": true, "bgsave": true, "bgrewriteaof": true, "shutdown": true, "flushall": true, "flushdb": true, "swapdb": true,
+	"memory|stats": true, "memory|doctor": true, "memory|purge": true, "acl|whoami": true, "acl|cat": true, "acl|genpass": true,
+	"script|exists": true, "script|flush": true, "script|kill": true, "function|kill": true,
+	"troupe|status": true, "troupe|drain": true, "troupe|forget": true, "troupe|move": true, "troupe|rebalance": true,
+	"troupe|recover": true,
+}
+
+// scripts can call KEYS, SCAN or RANDOMKEY and return the result in any form.
+var scripts = map[string]bool{"eval": true, "evalsha": true, "eval_ro": true, "evalsha_ro": true, "fcall": true, "fcall_ro": true}
+
+// mayReveal reports whether a command could show the user keys that it may not read. Commands with key arguments cannot,
+// because the node checks those against the user's rules.
+func mayReveal(u *acl.User, info *command.Info) bool {
+	container, sub, _ := strings.Cut(info.FullName, "|")
+	switch {
+	case u.MayReadAll() || sub == "help":
+		return false
+	case scripts[info.FullName]:
+		return true
+	}
+	return len(info.Keys) == 0 && !keylessForRestricted[info.FullName] && !keylessForRestricted[container]
+}
+
 // hideInReply removes the keys that the user may not read from the reply to a command.
 func hideInReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value) {
 	info, _ := table.Resolve(args)
-	if info == nil || u.MayReadAll() || !v.IsAggregate() {
+	if info == nil || u.MayReadAll() {
+		return
+	}
+	if info.FullName == "randomkey" && v.Kind == wire.Bulk && !u.MayRead(v.Text) {
+		*v = wire.Value{Kind: wire.Bulk, Nil: true}
+	}
+	if !v.IsAggregate() {
 		return
 	}
 	name := func(key wire.Value) string { return string(key.Text) }
 	switch info.FullName {
-	case "keys":
+	case "keys", "cluster|getkeysinslot":
 		v.Elems = readable(u, v.Elems, name)
 	case "scan":
 		v.Elems[1].Elems = readable(u, v.Elems[1].Elems, name)
@@ -66,12 +106,16 @@ func readsOwnKeys(u *acl.User, table *command.Table, words []wire.Value) bool {
 		args[i] = words[i].Text
 	}
 	info, err := table.Resolve(args)
-	if err != "" {
-		return false
+	if err != "" || scripts[info.FullName] || info.Name == "sort" || info.Name == "sort_ro" {
+		return false // scripts and the patterns of SORT can name keys that the key specs do not find
+	}
+	truncated := bytes.HasSuffix(args[len(args)-1], []byte(" more arguments)"))
+	if truncated && info.Flags&command.MovableKeys != 0 {
+		return false // the positions of its keys depend on arguments that are missing
 	}
 	keys, wrong := command.Keys(info, args, nil)
 	return wrong == nil && len(keys) > 0 && !slices.ContainsFunc(keys, func(k command.KeyPos) bool {
-		rest := k.Pos == len(args)-1 && len(keys) > 1 && bytes.HasSuffix(args[k.Pos], []byte(" more arguments)"))
+		rest := k.Pos == len(args)-1 && len(keys) > 1 && truncated
 		return !rest && !u.MayRead(args[k.Pos])
 	})
 }

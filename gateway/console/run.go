@@ -87,6 +87,9 @@ func (c *Console) carryOut(o *order) outcome {
 		return c.flush(o, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
 		return failed("This page cannot wait for what comes later: use redis-cli for " + strings.ToUpper(info.FullName))
+	case mayReveal(o.user, info):
+		return failed("The console runs " + strings.ToUpper(info.FullName) + " only for users who may read all keys, " +
+			"because its reply can contain any key.")
 	}
 	return c.ask(o, args)
 }

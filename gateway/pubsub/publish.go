@@ -80,6 +80,9 @@ const minCheckedMessage = 4 << 10
 
 // refusal returns why a client may not publish a message, or "" if it may.
 func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
+	if isSentinelChannel(name) {
+		return errSentinelChannel
+	}
 	if size := len(name) + len(message); size >= minCheckedMessage {
 		if n, _ := h.receivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
 			return errFanOut
