@@ -23,7 +23,8 @@ import (
 func (g *Gateway) configure(cfg *Config, loops int) error {
 	g.Server.SetPorts(g.at.plain.Port, g.at.slots.Port, cfg.ClusterEnabled)
 	g.Server.Ports.Secure.TLS, g.Server.Ports.Slots.TLS = g.at.TLSPort != 0, g.at.SlotsTLS
-	machine := &machine{Gateway: g, level: cfg.Level, spare: spareFiles(loops, cfg.Cluster != nil)}
+	g.files = planFiles(g, cfg, loops)
+	machine := &machine{Gateway: g, level: cfg.Level, spare: g.files.reserved()}
 	clients := machine.Clients(int64(cfg.MaxClients))
 	if clients < 1 {
 		return fmt.Errorf("this process may have %d files open, and needs %d and one for each client: raise `ulimit -n`",
@@ -140,23 +141,4 @@ func backlog() int {
 		return usual
 	}
 	return n
-}
-
-// Files that a node needs beside those of its clients.
-const (
-	// nodeFiles are for listeners, event loops, the log and the catalog.
-	nodeFiles = 32
-	// likelyPeers is for how many other nodes files are kept free, and peerFiles is how many
-	// each takes beside its streams: for messages and gossip, both ways.
-	likelyPeers = 16
-	peerFiles   = 4
-)
-
-// spareFiles returns how many files are not for clients. Each event loop has a stream to
-// each other node, and that one's loops to this node.
-func spareFiles(loops int, inCluster bool) int64 {
-	if !inCluster {
-		return nodeFiles
-	}
-	return nodeFiles + likelyPeers*int64(2*loops+peerFiles)
 }

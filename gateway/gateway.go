@@ -159,6 +159,7 @@ type Gateway struct {
 	log       *slog.Logger
 	logLines  *figures.Lines // The recent lines of log, for the console.
 	ticks     ticks
+	files     fileBudget
 	console   *console.Console // nil: there is none
 	shutdown  *shutdown
 	storage   storage
@@ -355,7 +356,7 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 	if g.at.plain.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
 		c.Port = 0
 	}
-	c.CertEnds = g.at.certEnds(cfg.Cluster)
+	c.CertEnds, c.MaxConns = g.at.certEnds(cfg.Cluster), g.files.console
 	g.console, err = console.Start(c)
 	return err
 }

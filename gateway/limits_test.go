@@ -238,3 +238,34 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 		expect(t, c, "0", "PUBLISH", "+15551234567", "an ordinary channel")
 	}
 }
+
+// TestUnauthenticatedClientsMakeRoom checks that strangers can neither fill maxclients nor stay connected.
+func TestUnauthenticatedClientsMakeRoom(t *testing.T) {
+	t.Parallel()
+	g, _ := paged(t, "secret")
+	configureAll(t, []*gateway.Gateway{g}, "maxclients", "4")
+	var strangers []net.Conn
+	for range 4 {
+		conn, err := net.Dial("tcp", g.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		strangers = append(strangers, conn)
+	}
+	eventually(t, "the strangers", func() bool { return g.Server.ClientCount() == 4 })
+	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
+	defer c.Close()
+	eventually(t, "a place for a client with the password", func() bool { return c.Ping(t.Context()).Err() == nil })
+	id := resultOf(t, c, "CLIENT", "ID")
+	g.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
+	for _, conn := range strangers {
+		_ = conn.SetReadDeadline(time.Now().Add(memberPatience))
+		if _, err := io.ReadAll(conn); err != nil {
+			t.Errorf("a client that never authenticated is still connected: %v", err)
+		}
+	}
+	if resultOf(t, c, "CLIENT", "ID") != id {
+		t.Error("an authenticated client was disconnected")
+	}
+}

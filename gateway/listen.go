@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/netloop"
 )
 
@@ -118,6 +119,7 @@ func (l *listeners) certEnds(c *ClusterConfig) func() time.Time {
 
 // serve lets clients in, until close.
 func (l *listeners) serve(g *Gateway) error {
+	handshakes := connlimit.New(g.files.handshakes, netloop.HandshakeGrace)
 	for _, from := range l.all {
 		port := &g.Server.Ports.Plain
 		if from.slots {
@@ -129,6 +131,7 @@ func (l *listeners) serve(g *Gateway) error {
 			server := netloop.TLSServer{Config: l.certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, Refused: func(remote string, err error) {
 				g.log.Info("a client's TLS handshake has failed", "client", remote, "error", err)
 			}}
+			server.Pending = handshakes
 			l.accepting.Go(func() { server.Serve(g.driver, from.Listener) })
 		} else if err := g.driver.Serve(from.Listener, port.Open); err != nil {
 			return err

@@ -3,6 +3,9 @@
 package main
 
 import (
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"strconv"
@@ -56,5 +59,51 @@ func TestFewFiles(t *testing.T) {
 	}
 	if low := most < 10000; low != strings.Contains(out.String(), "maxclients is lower than asked for") {
 		t.Errorf("maxclients is %d:\n%s", most, out.String())
+	}
+}
+
+// TestConsoleFloodLeavesFiles opens more silent connections to the console than the process may have files. The node must
+// still answer health checks, accept clients and write a snapshot.
+func TestConsoleFloodLeavesFiles(t *testing.T) {
+	ports, err := freeport.Find(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	port, console := strconv.Itoa(ports[0]), strconv.Itoa(ports[1])
+	var out buffer
+	node := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0],
+		"--isolated", "--port", port, "--console-port", console, "--maxclients", "20")
+	node.Env, node.Dir = append(os.Environ(), asProgram+"=1"), t.TempDir()
+	node.Stdout, node.Stderr = &out, &out
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		node.Process.Kill()
+		node.Wait()
+	})
+	out.await(t, "Connect:")
+	for range 300 {
+		c, err := net.Dial("tcp", "127.0.0.1:"+console)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_, _ = io.WriteString(c, "POST /login HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 100\r\n\r\n{") // it may be evicted already
+	}
+	for _, path := range []string{"/health", "/ready", "/metrics"} {
+		r, err := (&http.Client{Timeout: patience}).Get("http://127.0.0.1:" + console + path)
+		if err != nil || r.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %v, %v\n%s", path, r, err, out.String())
+		}
+		r.Body.Close()
+	}
+	c, err := wire.Dial("127.0.0.1:"+port, patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if v, err := c.Do(patience, "SAVE"); err != nil || string(v.Text) != "OK" {
+		t.Errorf("SAVE: %q, %v\n%s", v.Text, err, out.String())
 	}
 }

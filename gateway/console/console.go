@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/metrics"
@@ -30,11 +31,15 @@ const DefaultPort = 9121
 
 // Limits of what the page's server takes.
 const (
-	portsToTry    = 100
-	headerWait    = 5 * time.Second
-	maxRequest    = 1 << 20 // bytes of a body
-	maxViewers    = 200
-	writeWait     = 10 * time.Second // for each second's view
+	portsToTry = 100
+	headerWait = 5 * time.Second
+	maxRequest = 1 << 20          // bytes of a body
+	maxLogin   = 64 << 10         // bytes of a login's body, which anybody may send
+	maxRuns    = 8                // commands that run at the same time
+	readWait   = 10 * time.Second // for a whole request
+	writeWait  = 10 * time.Second // for a response, or for each second's view
+	// evictionGrace lets a new connection send its request before a flood of others can evict it.
+	evictionGrace = 20 * time.Millisecond
 	idleWait      = time.Minute
 	maxHeaderSize = 16 << 10
 )
@@ -44,6 +49,7 @@ type Config struct {
 	Bind      string
 	Port      int  // 0: there is no page, only alerts
 	PortGiven bool // never take another
+	MaxConns  int  // open connections, at least 2
 	Server    *session.Server
 	Certs     *certs.Source                          // nil: the page is http, else https
 	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
@@ -61,12 +67,13 @@ type Console struct {
 	watcher *watcher
 	cancel  context.CancelFunc
 	guard   guard
+	runs    chan struct{} // has an element for each command that is running
 }
 
 // Start serves the page until Stop. Its port is taken when Start returns.
 func Start(cfg Config) (*Console, error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel}
+	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: make(chan struct{}, maxRuns)}
 	go c.watcher.run(ctx)
 	if cfg.Port == 0 {
 		return c, nil
@@ -78,11 +85,13 @@ func Start(cfg Config) (*Console, error) {
 	}
 	c.at = l.Addr().(*net.TCPAddr)
 	cfg.Server.Ports.Console.Store(int32(c.at.Port))
+	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
 	if c.guard = (guard{cfg.Server, cfg.Certs}); cfg.Certs != nil {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.handshake})
 	}
 	c.http = http.Server{
 		Handler: c.routes(), ReadHeaderTimeout: headerWait, IdleTimeout: idleWait, MaxHeaderBytes: maxHeaderSize,
+		ReadTimeout: readWait, WriteTimeout: writeWait, ConnContext: withConn,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
@@ -126,8 +135,9 @@ func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.ready)
-	mux.Handle("GET /metrics", metrics.Handler(c.cfg.Server, c.watcher.alerts.raised))
-	mux.Handle("GET /scrape", metrics.Handler(c.cfg.Server, c.watcher.alerts.raised)) // where scrape jobs name a target, it is this node
+	scrape := buffered(metrics.Handler(c.cfg.Server, c.watcher.alerts.raised))
+	mux.Handle("GET /metrics", scrape)
+	mux.Handle("GET /scrape", scrape) // where scrape jobs name a target, it is this node
 	mux.HandleFunc("POST /login", c.login)
 	mux.Handle("GET /live", c.guard.watchers(c.live))
 	mux.Handle("GET /view", c.guard.watchers(c.view))
@@ -159,7 +169,7 @@ func (c *Console) ready(w http.ResponseWriter, _ *http.Request) {
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	views, leave := c.watcher.watch()
 	defer leave()
-	if c.watcher.count() > maxViewers {
+	if c.watcher.count() > c.cfg.MaxConns/4 { // so that open pages leave room for their other requests
 		http.Error(w, "too many pages are open on this node", http.StatusServiceUnavailable)
 		return
 	}

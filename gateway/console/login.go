@@ -22,7 +22,7 @@ const loginLasts = 24 * time.Hour
 // login gives a token for a user's name and password, which every node of the cluster takes.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ User, Password string }
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&asked); err != nil {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&asked); err != nil {
 		http.Error(w, "this is no login", http.StatusBadRequest)
 		return
 	}
@@ -80,7 +80,7 @@ func (g *guard) admit(next http.HandlerFunc, may func(*acl.User) bool, status in
 		case !may(u):
 			http.Error(w, fmt.Sprintf("The user %q %s", u.Name, text), status)
 		default:
-			next(w, r.WithContext(context.WithValue(r.Context(), userKey{}, u)))
+			serveProtected(next, w, r.WithContext(context.WithValue(r.Context(), userKey{}, u)))
 		}
 	})
 }

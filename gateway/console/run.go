@@ -50,7 +50,14 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this is no command", http.StatusBadRequest)
 		return
 	}
+	select {
+	case c.runs <- struct{}{}:
+		defer func() { <-c.runs }()
+	case <-r.Context().Done():
+		return
+	}
 	out := c.carryOut(&o)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeWait)) // the command may have taken longer
 	if o.change != "" && !out.Failed {
 		c.cfg.Log.Warn("somebody has changed something on the page", "command", o.change, "from", r.RemoteAddr, "user", o.user.Name)
 	}
@@ -136,7 +143,7 @@ func (c *Console) ask(o *order, args [][]byte) outcome {
 	if err != nil {
 		return failed("This node does not take connections: " + err.Error())
 	}
-	conn := wire.Over(sock)
+	conn := wire.Over(&limitedConn{sock, maxRunReply})
 	defer conn.Close()
 	for _, first := range greeting(o.DB) {
 		if v, err := conn.Do(dialWait, first...); err != nil || v.Kind == wire.Error {

@@ -220,6 +220,8 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 
 // gather asks all nodes, and waits for them. One that does not answer in time is missing.
 func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []figures.Node {
+	ctx, cancel := context.WithTimeout(ctx, writeWait/2)
+	defer cancel()
 	words := w.words(step, since)
 	for _, word := range more {
 		words = append(words, []byte(word))

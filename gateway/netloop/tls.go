@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/connlimit"
 )
 
 // TLS. A handshake is long and crypto/tls cannot suspend one, so it has a goroutine. Then a driver adopts the connection,
@@ -15,8 +17,10 @@ import (
 const (
 	// handshakeWait is how long a handshake may take.
 	handshakeWait = 10 * time.Second
-	// maxHandshakes is how many of a listener may be under way. Further connections wait to be accepted.
-	maxHandshakes = 4096
+	// MaxHandshakes is how many handshakes may be under way, unless TLSServer.Pending allows fewer.
+	MaxHandshakes = 4096
+	// HandshakeGrace is how long a handshake may take before it has to make room for a new connection.
+	HandshakeGrace = time.Second
 )
 
 // carrier is what a tls.Conn reads and writes. An event loop replaces the connection in it by one that never blocks.
@@ -35,6 +39,8 @@ type TLSServer struct {
 	Open, OpenVerified Opener
 	// Refused is told of a handshake that has failed.
 	Refused func(remote string, err error)
+	// Pending holds connections during their handshakes. Listeners may share it. If it is nil, the listener gets its own.
+	Pending *connlimit.Pool
 }
 
 // Serve gives the connections of l to the driver. It returns when l is closed and its handshakes have ended.
@@ -44,7 +50,9 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 	defer handshakes.Wait()
 	defer cancel()
 	var shortage Shortage
-	room := make(chan struct{}, maxHandshakes)
+	if s.Pending == nil {
+		s.Pending = connlimit.New(MaxHandshakes, HandshakeGrace)
+	}
 	for {
 		switch sock, err := l.Accept(); {
 		case errors.Is(err, net.ErrClosed):
@@ -53,18 +61,18 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 			shortage.Tell(err)
 			time.Sleep(acceptRest)
 		default:
-			room <- struct{}{}
+			pending := s.Pending.Admit(sock)
 			handshakes.Go(func() {
-				if err := s.accept(ctx, d, sock); err != nil && ctx.Err() == nil {
+				if err := s.accept(ctx, d, pending); err != nil && ctx.Err() == nil {
 					s.Refused(sock.RemoteAddr().String(), err)
 				}
-				<-room
 			})
 		}
 	}
 }
 
-func (s TLSServer) accept(ctx context.Context, d Driver, sock net.Conn) error {
+func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn) error {
+	sock := pending.Conn
 	ctx, cancel := context.WithTimeout(ctx, handshakeWait)
 	defer cancel()
 	c := tls.Server(&carrier{sock}, s.Config())
@@ -72,8 +80,11 @@ func (s TLSServer) accept(ctx context.Context, d Driver, sock net.Conn) error {
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 			_, _ = sock.Write([]byte("-ERR this port speaks TLS only: connect with TLS, such as redis-cli --tls\r\n"))
 		}
-		sock.Close()
+		pending.Close()
 		return err
+	}
+	if !pending.Release() {
+		return net.ErrClosed // it was evicted just as its handshake ended
 	}
 	if len(c.ConnectionState().VerifiedChains) > 0 {
 		return spread(d, c, s.OpenVerified)

@@ -218,8 +218,11 @@ func (srv *Server) ReapIdle(now int64) {
 	if seconds := srv.Limits.Load().IdleSeconds; seconds > 0 {
 		oldest = now - int64(seconds)*1000
 	}
-	for _, s := range srv.reapable(oldest) {
+	for _, s := range srv.reapable(oldest, now) {
 		s.posts.whileOpen(func() {
+			if s.public.info.authExpired(srv.Limits.Load(), now) {
+				s.Conn.Close()
+			}
 			if s.input.seen < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors && s.Link.Is(RoleClient) {
 				s.Conn.Close()
 			}
@@ -232,13 +235,14 @@ func (srv *Server) ReapIdle(now int64) {
 // PauseReaping makes a server's ReapIdle do nothing, or ends that.
 func PauseReaping(srv *Server, paused bool) { srv.admission.unreaped.Store(paused) }
 
-// reapable returns the clients that ReapIdle must check: those last seen before oldest, and those with
-// unsent output.
-func (srv *Server) reapable(oldest int64) (list []*Session) {
+// reapable returns the clients that ReapIdle must check: those last seen before oldest, those with
+// unsent output, and those that have exceeded auth-timeout.
+func (srv *Server) reapable(oldest, now int64) (list []*Session) {
+	limits := srv.Limits.Load()
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	for _, s := range srv.clients {
-		if info := s.Info(); info.Unsent > 0 || info.Seen < oldest {
+		if info := s.Info(); info.Unsent > 0 || info.Seen < oldest || info.authExpired(limits, now) {
 			list = append(list, s)
 		}
 	}

@@ -74,10 +74,11 @@ func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloo
 	s := newSession(p, c, w.(*worker))
 	if user != nil {
 		s.User, s.Authed = user, true
+		s.Publish(0)
 	}
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
-	if len(srv.clients) >= limits.MaxClients {
+	if len(srv.clients) >= limits.MaxClients && !srv.evictUnauthenticated(limits, s.w.clock()) {
 		srv.Stats.Rejected.Add(1)
 		c.W.Error(errMaxClients)
 		return nil

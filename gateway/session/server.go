@@ -87,6 +87,7 @@ type Limits struct {
 	MaxQuery      int64 // client-query-buffer-limit
 	MaxMemory     int64 // maxmemory, 0: as much as there is
 	IdleSeconds   int   // timeout, 0: never
+	AuthSeconds   int   // auth-timeout, 0: never
 	KeepAlive     int   // tcp-keepalive, seconds
 	BusyMillis    int64 // busy-reply-threshold
 	ProtectedMode bool

@@ -82,6 +82,7 @@ type ClientInfo struct {
 	Words, Word, Arrived int
 	Watches, WatchBytes  int   // the number of watched keys, and the total length of their names
 	Seen                 int64 // when its last input came, Unix milliseconds
+	authStart            int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
 }
 
 func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
@@ -99,6 +100,11 @@ func (s *Session) restore() {
 	users := s.Server.Limits.Load().Users
 	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.Open() && s.Server.Loading() == ""}
 	s.Conn.W.Proto = reply.RESP2
+	s.public.mu.Lock()
+	if s.public.info.Authed || s.public.info.authStart == 0 { // RESET must not extend the time to authenticate
+		s.public.info.authStart = s.w.clock()
+	}
+	s.public.mu.Unlock()
 	s.Publish(0)
 }
 

@@ -40,6 +40,7 @@ func (s *Store) limits() *session.Limits {
 		MaxQuery:      s.number("client-query-buffer-limit"),
 		MaxMemory:     s.number("maxmemory"),
 		IdleSeconds:   int(s.number("timeout")),
+		AuthSeconds:   int(s.number("auth-timeout")),
 		KeepAlive:     int(s.number("tcp-keepalive")),
 		BusyMillis:    s.number("busy-reply-threshold"),
 		ProtectedMode: s.on("protected-mode"),

@@ -91,6 +91,7 @@ var table = slices.Concat([]parameter{
 	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, start: "resetchannels"},
 	{name: "acllog-max-len", kind: anyLong, start: "128"},
 	{name: "auth-max-failures", kind: integer{max: 1000}, start: "30"}, // different wrong passwords a minute, by address and node; 0: any number
+	{name: "auth-timeout", kind: anyInt, start: "30"},                  // seconds that a client has to authenticate; 0: no limit
 	{name: "alert-webhook", kind: words{}},                             // gets a POST with JSON when something needs a person, see gateway/console
 	{name: "alert-silence", kind: words{}},                             // name:unix-time of alerts that nobody is told of until then, with blanks
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, start: "10000"},

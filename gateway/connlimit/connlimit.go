@@ -1,0 +1,167 @@
+package connlimit
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Pool is a bounded set of connections. It is safe for concurrent use.
+type Pool struct {
+	size  int
+	grace time.Duration
+
+	mu        sync.Mutex
+	conns     []*Conn        // the oldest first
+	byHost    map[string]int // how many unprotected connections each remote host has
+	protected int
+}
+
+// New returns a pool for size connections, of which half may be protected. A connection is not evicted before it is
+// as old as grace.
+func New(size int, grace time.Duration) *Pool {
+	return &Pool{size: size, grace: grace, byHost: map[string]int{}}
+}
+
+// Conn is a connection in a Pool.
+type Conn struct {
+	net.Conn
+	pool     *Pool
+	host     string
+	admitted time.Time
+	// These are guarded by pool.mu.
+	protected, released bool
+}
+
+// Admit adds a connection. If the pool is full, it closes the oldest unprotected connection of the host that has the
+// most, so that one host's flood does not affect other hosts. It waits for at most the grace period at a time.
+func (p *Pool) Admit(sock net.Conn) *Conn {
+	c := &Conn{Conn: sock, pool: p}
+	if a, ok := sock.RemoteAddr().(*net.TCPAddr); ok {
+		c.host = a.IP.String()
+	}
+	for {
+		victim := p.add(c)
+		if victim == nil {
+			return c
+		}
+		if wait := p.grace - time.Since(victim.admitted); wait > 0 {
+			time.Sleep(min(wait, recheck))
+		} else {
+			victim.evict()
+		}
+	}
+}
+
+// recheck is how often Admit looks for a free place while all connections are within their grace period.
+const recheck = 5 * time.Millisecond
+
+// add adds c and returns nil if there is room. Otherwise it returns the connection to evict.
+func (p *Pool) add(c *Conn) (victim *Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.conns) < p.size {
+		c.admitted = time.Now()
+		p.conns = append(p.conns, c)
+		p.count(c.host, 1)
+		return nil
+	}
+	most := 0
+	for _, other := range p.conns {
+		if n := p.byHost[other.host]; !other.protected && n > most {
+			victim, most = other, n
+		}
+	}
+	return victim
+}
+
+func (p *Pool) count(host string, change int) {
+	if p.byHost[host] += change; p.byHost[host] == 0 {
+		delete(p.byHost, host)
+	}
+}
+
+// evict closes the connection, unless it has been protected or released since it was chosen.
+func (c *Conn) evict() {
+	c.pool.mu.Lock()
+	evicted := !c.protected && c.remove()
+	c.pool.mu.Unlock()
+	if evicted {
+		_ = c.Conn.Close() // its owner gets an error from the next read or write
+	}
+}
+
+// Release removes the connection from the pool without closing it. It returns false if the connection has already been
+// evicted or released.
+func (c *Conn) Release() bool {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	return c.remove()
+}
+
+// remove is Release for a caller that holds pool.mu.
+func (c *Conn) remove() bool {
+	if c.released {
+		return false
+	}
+	p := c.pool
+	c.unprotect()
+	c.released = true
+	p.count(c.host, -1)
+	at := slices.Index(p.conns, c)
+	p.conns = slices.Delete(p.conns, at, at+1)
+	return true
+}
+
+// Close closes the connection and frees its place.
+func (c *Conn) Close() error {
+	defer c.Release()
+	return c.Conn.Close()
+}
+
+// Protect exempts the connection from eviction until Unprotect. It returns false if half of the pool is protected
+// already, because the other half must remain available to new connections.
+func (c *Conn) Protect() bool {
+	p := c.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c.released || c.protected || p.protected >= p.size/2 {
+		return false
+	}
+	c.protected = true
+	p.protected++
+	p.count(c.host, -1)
+	return true
+}
+
+// Unprotect ends the effect of Protect.
+func (c *Conn) Unprotect() {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	c.unprotect()
+}
+
+func (c *Conn) unprotect() {
+	if c.protected {
+		c.protected = false
+		c.pool.protected--
+		c.pool.count(c.host, 1)
+	}
+}
+
+// Listener returns a listener whose connections are of type *Conn and belong to the pool.
+func (p *Pool) Listener(l net.Listener) net.Listener { return listener{l, p} }
+
+type listener struct {
+	net.Listener
+	pool *Pool
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	sock, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.pool.Admit(sock), nil
+}

@@ -1,0 +1,73 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/troupedb/troupe/gateway/connlimit"
+)
+
+// The console's connections are in a connlimit.Pool. Only a connection that is serving a logged-in user is protected from
+// eviction, so new connections always get in, and /health and /ready stay reachable whatever others hold open.
+
+type connKey struct{}
+
+// withConn implements http.Server.ConnContext.
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// serveProtected serves the request of a logged-in user, unless too many of those are being served.
+func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Request) {
+	conn := r.Context().Value(connKey{}).(*connlimit.Conn)
+	if !conn.Protect() {
+		http.Error(w, "This node's console is serving too many requests. Try again.", http.StatusServiceUnavailable)
+		return
+	}
+	defer conn.Unprotect()
+	next(w, r)
+}
+
+// buffered lets next finish before its response is sent, so that a slow reader cannot occupy one of the few scrapes that
+// may run at the same time.
+func buffered(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b := &bufferedResponse{ResponseWriter: w}
+		next.ServeHTTP(b, r)
+		_, _ = b.body.WriteTo(w) // the client may have gone
+	})
+}
+
+type bufferedResponse struct {
+	http.ResponseWriter
+	body bytes.Buffer
+}
+
+func (b *bufferedResponse) Write(p []byte) (int, error) { return b.body.Write(p) }
+
+// maxRunReply is how many bytes of a command's reply the console reads. It needs many times that to format them.
+const maxRunReply = 8 << 20
+
+var errLargeReply = errors.New("the reply is too large for the console; use redis-cli")
+
+// limitedConn fails reads once it has read left bytes.
+type limitedConn struct {
+	net.Conn
+	left int
+}
+
+func (c *limitedConn) Read(p []byte) (int, error) {
+	if c.left <= 0 {
+		return 0, errLargeReply
+	}
+	n, err := c.Conn.Read(p)
+	c.left -= n
+	return n, err
+}

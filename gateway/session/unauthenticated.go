@@ -1,0 +1,40 @@
+package session
+
+// A client that has not authenticated must not be able to keep a place among maxclients from those who can. It is
+// disconnected after auth-timeout, or earlier if the node is full.
+
+const (
+	// authGraceMillis is how long a new client has to authenticate before it can be evicted.
+	authGraceMillis = 100
+	// maxEvictionCandidates is how many clients are examined for one new connection, which bounds the cost of a flood.
+	maxEvictionCandidates = 256
+)
+
+// unauthenticatedBefore reports whether the client has been without authentication since before this time, in Unix
+// milliseconds, although the node requires it.
+func (i *ClientInfo) unauthenticatedBefore(l *Limits, at int64) bool {
+	return !i.Authed && i.authStart < at && !l.Users.Open()
+}
+
+// authExpired reports whether the client has exceeded auth-timeout. now is in Unix milliseconds.
+func (i *ClientInfo) authExpired(l *Limits, now int64) bool {
+	return l.AuthSeconds > 0 && i.unauthenticatedBefore(l, now-int64(l.AuthSeconds)*1000)
+}
+
+// evictUnauthenticated disconnects one client that has not authenticated, and reports whether it found one. The caller
+// holds srv.mu.
+func (srv *Server) evictUnauthenticated(l *Limits, now int64) bool {
+	examined := 0
+	for id, s := range srv.clients {
+		if info := s.Info(); info.unauthenticatedBefore(l, now-authGraceMillis) {
+			s.public.killed.Store(true)
+			delete(srv.clients, id)
+			s.Conn.Post(s.Conn.Close)
+			return true
+		}
+		if examined++; examined == maxEvictionCandidates {
+			break
+		}
+	}
+	return false
+}
