@@ -78,7 +78,7 @@ func listenTCP(hosts []string, flag string, port int, orNext bool) (all []net.Li
 			break
 		}
 	}
-	otherwise := map[string]string{"port": ", or leave --port out for the next that is free", "slots-port": ", or none for any that is free"}
+	otherwise := map[string]string{"port": ", or leave --port out for the next that is free"}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE) && orNext:
 		return nil, fmt.Errorf("ports %d to %d are taken: give another one with --%s", port, port+portsToTry-1, flag)

@@ -38,6 +38,9 @@ type Config struct {
 	Port      int
 	PortGiven bool // the port was asked for: never take another
 	SlotsPort int  // where it is a node of a Redis Cluster, 0: any free one
+	// DerivedPorts lists the ports, by the names of their flags, that are derived from the client port (see
+	// DerivedPort) instead of being taken from this configuration.
+	DerivedPorts []string
 	// ClusterEnabled makes Port one of a Redis Cluster too; without SlotsPort there is no
 	// other.
 	ClusterEnabled bool
@@ -65,7 +68,7 @@ type Config struct {
 // ConsoleConfig is where the node has its page for people, and what monitoring asks for. With its zero value the node raises no alerts either.
 type ConsoleConfig struct {
 	Port  int  // 0: there is none
-	Given bool // the port was asked for: never take another
+	Given bool // Port must be used; otherwise any free port is
 }
 
 // Access is what clients may do, how much they may take, and where people look.
@@ -225,8 +228,8 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	g.keeper.checkFiles()
-	if err := g.serveStreams(cfg); err != nil {
-		return err
+	if cfg.Streams != nil {
+		g.streams.Serve(cfg.Streams)
 	}
 	if !served {
 		if err := g.at.serve(g); err != nil {

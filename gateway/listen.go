@@ -34,6 +34,7 @@ type listeners struct {
 	Listening
 	// plain is at Port or else at TLSPort, slots is that of the Redis Cluster. They may be the same.
 	plain, slots *net.TCPAddr
+	fixedPort    bool // plain was not chosen by the system, so other ports can be derived from it
 	all          []listener
 	certs        *certs.Source // nil: no port speaks TLS
 	accepting    sync.WaitGroup
@@ -77,7 +78,13 @@ func (l *listeners) listen(cfg *Config) (err error) {
 	if l.slots = l.plain; l.SlotsTLS {
 		l.slots = secure
 	}
-	if cfg.SlotsPort != 0 || l.plain.Port != 0 && (!cfg.ClusterEnabled || l.slots.Port == 0) {
+	needsSlotsPort := l.plain.Port != 0 && (!cfg.ClusterEnabled || l.slots.Port == 0)
+	if l.fixedPort = cfg.Port != 0 || l.TLSPort != 0 && !cfg.TLSOnly; l.fixedPort {
+		if err := l.derivePorts(cfg, needsSlotsPort); err != nil {
+			return err
+		}
+	}
+	if cfg.SlotsPort != 0 || needsSlotsPort {
 		l.slots, err = l.open(listener{tls: l.SlotsTLS, slots: true}, "slots-port", cfg.SlotsPort, false)
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
@@ -33,7 +34,8 @@ type ClusterConfig struct {
 	Expect                            int
 	Copies                            int // of each key, in a cluster that this node founds; 0: as many as usual
 	Witness                           bool
-	GossipKey                         []byte
+	Discoverable                      bool // see cluster.Options
+	Secret                            auth.Secret
 	TLS                               *transport.TLS
 	// Isolated makes the node a cluster of its own, which is how a standalone node keeps a log and a catalog in Dir.
 	Isolated bool
@@ -119,7 +121,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints:  directory.Endpoints{SlotsPort: g.at.slots.Port, Announced: settings.Announced(g.Server.Config)},
 		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
-		Storage: storage, Join: c.Join, Expect: c.Expect, GossipKey: c.GossipKey, TLS: c.TLS,
+		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
 		Founding: cluster.Founding{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
@@ -202,7 +204,7 @@ func joinError(err error) error {
 func listenError(bind string, c *ClusterConfig, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("port %d is taken: give another one with --stream-port, or none for any that is free", c.StreamPort)
+		return fmt.Errorf("port %d is taken: give another one with --stream-port", c.StreamPort)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && bind == c.Host:
 		return fmt.Errorf("%s is no address of this machine: if others reach it at that one, give its own with --bind, or --bind 0.0.0.0", bind)
 	}

@@ -114,6 +114,9 @@ func Anew(g *Gateway, cfg Config) (Config, bool) {
 		return cfg, false
 	}
 	cfg.Port, cfg.SlotsPort, cfg.PortGiven = g.at.plain.Port, g.at.slots.Port, true
+	if !g.at.fixedPort {
+		cfg.DerivedPorts = nil
+	}
 	if g.at.slots == g.at.plain || g.at.slots.Port == g.at.TLSPort {
 		cfg.SlotsPort = 0
 	}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"crypto/tls"
-	"fmt"
 	"net"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -40,6 +39,9 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 			}
 		},
 	}
+	if cfg.Cluster != nil {
+		o.Secret = cfg.Cluster.Secret
+	}
 	if t := cfg.StreamTLS; t != nil {
 		o.Client, o.Server = t.Client, t.Server
 	}
@@ -49,21 +51,6 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 	g.streams.Listen(topicSave, g.keeper.hear)
 	g.streams.Listen(topicRoom, hearRoom(g))
 	g.sagas.SetPeers(g.streams)
-}
-
-// serveStreams accepts the streams of other nodes.
-func (g *Gateway) serveStreams(cfg *Config) error {
-	switch {
-	case cfg.Streams == nil:
-		return nil
-	case cfg.StreamTLS != nil:
-		g.streams.ServeTLS(cfg.Streams)
-		return nil
-	}
-	if err := g.driver.Serve(cfg.Streams, g.streams.Open); err != nil {
-		return fmt.Errorf("serve streams: %w", err)
-	}
-	return nil
 }
 
 // Follow makes the node follow a newer directory. Calls must not overlap.

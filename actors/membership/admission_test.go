@@ -4,7 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 func TestClustersNeverMerge(t *testing.T) {
@@ -82,36 +83,32 @@ func TestIsolated(t *testing.T) {
 	}
 }
 
-func TestGossipKeys(t *testing.T) {
+func newSecret(t *testing.T) auth.Secret {
+	t.Helper()
+	secret, err := auth.Default(t.TempDir(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return secret
+}
+
+// When the secrets differ, both nodes name their secret file.
+func TestSecretMismatch(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
-	with := func(name string, key string) (*Membership, *logs) {
+	with := func(name string) (*Membership, *logs) {
 		c := config(t, base, name)
 		said := &logs{}
-		c.Key, c.Logger = []byte(key), said.logger()
+		c.Secret, c.Logger = newSecret(t), said.logger()
 		return start(t, c), said
 	}
-	blue, blueSaid := with("a", "0123456789abcdef")
-	red, _ := with("b", "fedcba98765432100123456789abcdef")
-	none, noneSaid := with("c", "")
-	for _, c := range []struct {
-		from, to *Membership
-		said     string
-		log      *logs
-		logged   string
-	}{
-		{red, blue, "that node has another gossip key than this one", blueSaid, "another gossip key"},
-		{none, blue, "that node has a gossip key, this one has none", blueSaid, "no gossip key, this one has one"},
-		{blue, none, "that node has no gossip key, this one has one", noneSaid, "a gossip key, this one has none"},
-	} {
-		err := c.from.Join([]string{c.to.addr()})
-		if !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), c.said) {
-			t.Errorf("%s joins %s: %v", c.from.conf.Name, c.to.conf.Name, err)
-		}
-		eventually(t, c.to.conf.Name+" logs "+c.logged, func() bool { return strings.Contains(c.log.String(), c.logged) })
-		time.Sleep(warnEvery) // the log's limit
+	member, logged := with("a")
+	stranger, _ := with("b")
+	err := stranger.Join([]string{member.addr()})
+	if !errors.Is(err, auth.ErrMismatch) || !strings.Contains(err.Error(), stranger.conf.Secret.String()) {
+		t.Errorf("got %v, want a mismatch that names the file", err)
 	}
-	if _, err := Start(func() Config { c := config(t, base, "d"); c.Key = []byte("short"); return c }()); err == nil {
-		t.Error("a key of five bytes")
-	}
+	eventually(t, "the member logs its file", func() bool {
+		return strings.Contains(logged.String(), member.conf.Secret.String())
+	})
 }

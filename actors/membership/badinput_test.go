@@ -104,46 +104,44 @@ func (p *tap) seen() (packets, streams [][]byte) {
 }
 
 // TestBadInput: random bytes, and what nodes really said, truncated, changed and
-// replayed, over UDP and TCP, with and without encryption. Nothing panics, the
+// replayed, over UDP and TCP. Nothing panics, the
 // members stay as they are, what was not understood is counted, and logged seldom.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
-	for _, key := range []string{"", "0123456789abcdef"} {
-		base := freeBase(t)
-		said := &logs{}
-		c := config(t, base, "a")
-		c.Key, c.Logger = []byte(key), said.logger()
-		a := start(t, c)
-		// b is known to a by the tap's address, so what a tells it goes by there.
-		c = config(t, base, "b")
-		c.Key, c.Logger, c.Port, c.Advertise = []byte(key), said.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
-		tap := newTap(t, base+2, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
-		b := start(t, c)
-		if err := a.Join([]string{net.JoinHostPort("127.0.0.1", strconv.Itoa(tap.port))}); err != nil {
-			t.Fatal(err)
-		}
-		until(t, a, "b", alive(b))
-		eventually(t, "packets and streams go by", func() bool {
-			packets, streams := tap.seen()
-			return len(packets) > 5 && len(streams) > 0
-		})
-		begun := time.Now()
+	base := freeBase(t)
+	said := &logs{}
+	c := config(t, base, "a")
+	c.Logger = said.logger()
+	a := start(t, c)
+	// b is known to a by the tap's address, so what a tells it goes by there.
+	c = config(t, base, "b")
+	c.Logger, c.Port, c.Advertise = said.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
+	tap := newTap(t, base+2, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
+	b := start(t, c)
+	if err := a.Join([]string{net.JoinHostPort("127.0.0.1", strconv.Itoa(tap.port))}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, a, "b", alive(b))
+	eventually(t, "packets and streams go by", func() bool {
 		packets, streams := tap.seen()
-		sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
-		// A machine that has no time for the receiver loses most of a flood: then more
-		// is sent.
-		for end := time.Now().Add(patience); b.Stats().BadInput < uint64(*badPackets)/20; {
-			if time.Now().After(end) {
-				t.Errorf("%d bad packets were counted", b.Stats().BadInput)
-				break
-			}
-			sendBad(t, b.conf.Port, packets, streams, *badPackets/20)
+		return len(packets) > 5 && len(streams) > 0
+	})
+	begun := time.Now()
+	packets, streams := tap.seen()
+	sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
+	// A machine that has no time for the receiver loses most of a flood: then more
+	// is sent.
+	for end := time.Now().Add(patience); b.Stats().BadInput < uint64(*badPackets)/20; {
+		if time.Now().After(end) {
+			t.Errorf("%d bad packets were counted", b.Stats().BadInput)
+			break
 		}
-		until(t, a, "b", alive(b))
-		until(t, b, "a", alive(a))
-		if n, most := strings.Count(said.String(), "level=WARN"), 2+int(time.Since(begun)/warnEvery); n > most {
-			t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), said)
-		}
+		sendBad(t, b.conf.Port, packets, streams, *badPackets/20)
+	}
+	until(t, a, "b", alive(b))
+	until(t, b, "a", alive(a))
+	if n, most := strings.Count(said.String(), "level=WARN"), 2+int(time.Since(begun)/warnEvery); n > most {
+		t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), said)
 	}
 }
 

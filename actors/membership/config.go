@@ -14,16 +14,16 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 const (
-	// DefaultPort is where gossip ports begin, and the port of an address that
-	// names none.
+	// DefaultPort is the gossip port of a node that has the default client port.
 	DefaultPort = 7946
-	// PortSpan is how many gossip ports, from the first on, nodes on one machine
-	// take and look for each other at. It ends before 8000, where people run other
-	// things.
+	// PortSpan is the number of discovery ports, at which the nodes on one machine look for each other.
 	PortSpan = 48
+	// DiscoveryPort is the first of them. They end below DefaultPort, where the gossip ports of such nodes begin.
+	DiscoveryPort = DefaultPort - PortSpan
 
 	// maxName bounds the names of nodes, clusters and zones: what a node says of
 	// itself must fit the 512 bytes that serf has for it.
@@ -40,12 +40,15 @@ type Config struct {
 	// 0: the next free one from BasePort on.
 	Bind string
 	Port int
-	// BasePort is where the search begins, 0: DefaultPort.
+	// BasePort is the first discovery port, or 0 for DiscoveryPort.
 	BasePort int
+	// Discoverable makes a node with a fixed Port also listen on the next free discovery port, on loopback, so that
+	// other nodes on this machine find it.
+	Discoverable bool
 	// Advertise is host or host:port at which others reach this node, "": where it listens.
 	Advertise string
-	// Key encrypts gossip: 16, 24 or 32 bytes, none: not encrypted.
-	Key []byte
+	// Secret authenticates connections, and encrypts all gossip.
+	Secret auth.Secret
 	// Cluster is the cluster's name, ClusterID its identity, "": not known yet.
 	Cluster, ClusterID string
 	// ID is the node's identity, Incarnation another at each start of the process.
@@ -60,6 +63,8 @@ type Config struct {
 	// order, always from the same goroutine. It must not call Shutdown.
 	OnChange func([]Member)
 	Timing   Timing
+
+	discoveryPort int // set by Start; 0 if the node listens only on its gossip port
 }
 
 // Part is how far a node takes part.
@@ -118,7 +123,7 @@ func (t Timing) withDefaults() Timing {
 func (c Config) complete() (Config, error) {
 	c.Timing = c.Timing.withDefaults()
 	c.Bind = cmp.Or(c.Bind, "127.0.0.1")
-	c.BasePort = cmp.Or(c.BasePort, DefaultPort)
+	c.BasePort = cmp.Or(c.BasePort, DiscoveryPort)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -137,8 +142,6 @@ func (c Config) complete() (Config, error) {
 		return c, fmt.Errorf("the node's identity %q: want %d hexadecimal digits", c.ID, hexID)
 	case c.ClusterID != "" && !isHexID(c.ClusterID):
 		return c, fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", c.ClusterID, hexID)
-	case len(c.Key) > 0 && memberlist.ValidateKey(c.Key) != nil:
-		return c, fmt.Errorf("a gossip key has 16, 24 or 32 bytes, this one %d", len(c.Key))
 	case c.Port < 0 || c.Port > 65535 || c.BasePort < 1 || c.BasePort+PortSpan > 65536:
 		return c, fmt.Errorf("%d is no port", c.Port)
 	}
@@ -205,7 +208,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.LogOutput = nil
 	m.BindAddr, m.BindPort = c.Bind, port
 	m.AdvertisePort = port
-	m.SecretKey = c.Key
+	m.SecretKey = c.Secret.Key(auth.GossipEncryption)
 	m.ProbeInterval, m.ProbeTimeout = probeInterval, probeTimeout
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxTimes
 	m.AwarenessMaxMultiplier = awarenessMax

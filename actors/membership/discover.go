@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 const (
@@ -17,7 +20,7 @@ const (
 	strangerFor = 10 * time.Second
 )
 
-// Discover finds the other nodes on this machine, on the gossip ports of loopback,
+// Discover finds the other nodes on this machine, on the discovery ports of loopback,
 // and settles who founds the cluster; doc.go says by what rule. It returns either
 // where a cluster is that this node can be a member of, or that this node is to
 // found one: then nobody else on this machine does until SetClusterID or Shutdown.
@@ -76,12 +79,14 @@ func (m *Membership) withCluster() (addrs []string) {
 // lower names a living member that comes before this node in founding a cluster.
 func (m *Membership) lower() string {
 	for _, member := range m.others() {
-		if member.GossipPort < m.port && !member.Witness {
+		if member.localPort() < m.localPort() && !member.Witness {
 			return member.Name + " at " + member.GossipAddr()
 		}
 	}
 	return ""
 }
+
+func (m *Membership) localPort() int { return cmp.Or(m.conf.discoveryPort, m.port) }
 
 func (m *Membership) others() (alive []Member) {
 	for _, member := range m.Members() {
@@ -104,9 +109,10 @@ type sighting struct {
 	stranger time.Time // when it was found not to count; zero: it may
 }
 
-func (l *lookout) host() string {
-	if ip := net.ParseIP(l.m.conf.Bind); ip.IsLoopback() {
-		return l.m.conf.Bind
+// loopback returns the address at which this node looks for other nodes on this machine.
+func (c *Config) loopback() string {
+	if ip := net.ParseIP(c.Bind); ip.IsLoopback() {
+		return c.Bind
 	}
 	return "127.0.0.1"
 }
@@ -118,7 +124,7 @@ func (l *lookout) round() (undecided string) {
 		if l.m.ctx.Err() != nil || l.known(port) {
 			continue
 		}
-		addr := net.JoinHostPort(l.host(), strconv.Itoa(port))
+		addr := net.JoinHostPort(l.m.conf.loopback(), strconv.Itoa(port))
 		if l.open(port, addr) && undecided == "" {
 			undecided = "whoever is at " + addr
 		}
@@ -132,7 +138,7 @@ func (l *lookout) known(port int) bool {
 	self := l.m.Self()
 	for _, m := range append(l.m.others(), self) {
 		here := m.Addr == self.Addr || net.ParseIP(m.Addr).IsLoopback()
-		if here && slices.Contains([]int{m.GossipPort, m.ActorPort, m.StreamPort, m.ClientPort}, port) {
+		if here && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.StreamPort, m.ClientPort}, port) {
 			return true
 		}
 	}
@@ -157,11 +163,15 @@ func (l *lookout) open(port int, addr string) bool {
 		s = &sighting{since: now}
 		l.ports[port] = s
 	}
-	definite := errors.As(err, &refusal) || errors.Is(err, ErrKey)
+	definite := errors.As(err, &refusal) || errors.Is(err, auth.ErrMismatch)
 	if !definite && time.Since(s.since) < l.m.conf.Timing.Patience {
 		return true
 	}
-	if s.stranger.IsZero() {
+	switch {
+	case !s.stranger.IsZero(): // It has been logged.
+	case errors.Is(err, auth.ErrMismatch):
+		l.m.reporter.logger.Warn("not joining a node on this machine", "address", addr, "reason", err)
+	default:
 		l.m.reporter.logger.Info("a program on this machine has a gossip port and is no node of this cluster", "address", addr, "reason", err)
 	}
 	s.stranger = time.Now()
@@ -175,7 +185,7 @@ func (l *lookout) open(port int, addr string) bool {
 func (l *lookout) found() bool {
 	m := l.m
 	var held []net.Listener
-	for port := m.conf.BasePort; port < min(m.port, m.conf.BasePort+PortSpan); port++ {
+	for port := m.conf.BasePort; port < min(m.localPort(), m.conf.BasePort+PortSpan); port++ {
 		listener, err := net.Listen("tcp", net.JoinHostPort(m.conf.Bind, strconv.Itoa(port)))
 		if err == nil {
 			held = append(held, listener)

@@ -74,6 +74,35 @@ func TestStartedAtOnce(t *testing.T) {
 	}
 }
 
+// Nodes with fixed gossip ports outside the discovery range find each other, and can be joined by host alone.
+func TestDiscoveryPorts(t *testing.T) {
+	t.Parallel()
+	base := freeBase(t)
+	var nodes []*Membership
+	for i := range 3 {
+		c := config(t, base, fmt.Sprint("n", i))
+		c.Port, c.Discoverable = base+PortSpan+3-i, true
+		nodes = append(nodes, start(t, c))
+	}
+	found := make(chan discovery, 1)
+	go func() { found <- discover(t.Context(), nodes[1]) }()
+	if d := discover(t.Context(), nodes[0]); d.err != nil || !d.bootstrap {
+		t.Fatalf("the node with the lowest discovery port: %+v", d)
+	}
+	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 || d.addrs[0] != nodes[0].addr() {
+		t.Fatalf("the second node: %+v", d)
+	}
+	want := fmt.Sprintf("[127.0.0.1:%d 127.0.0.1:7946 127.0.0.1:%d]", nodes[2].port, base)
+	all := nodes[2].candidates("127.0.0.1")
+	if fmt.Sprint(all) != want {
+		t.Fatalf("a host without a port is tried at %v, want %s", all, want)
+	}
+	// The default port is left out, because a real node may be running there.
+	if addr, err := nodes[2].callAny([]string{all[0], all[2]}); addr != all[2] || err != nil {
+		t.Errorf("joined %s: %v", addr, err)
+	}
+}
+
 // TestStrangersDoNotCount: below are a program that says nothing, one that talks
 // nonsense, a node of another cluster, one with another key and one to be alone.
 func TestStrangersDoNotCount(t *testing.T) {
@@ -101,7 +130,7 @@ func TestStrangersDoNotCount(t *testing.T) {
 	}()
 	for i, change := range []func(*Config){
 		func(c *Config) { c.Cluster, c.ClusterID = "other", id("9") },
-		func(c *Config) { c.Key = []byte("0123456789abcdef") },
+		func(c *Config) { c.Secret = newSecret(t) },
 		func(c *Config) { c.Isolated = true },
 	} {
 		c := config(t, base, fmt.Sprint("stranger", i))

@@ -10,14 +10,15 @@
 //
 // # Who founds the cluster on one machine
 //
-// Nodes without addresses to join take the lowest free gossip port from 7946 on, and look for others at all
-// ports up to 7993, on loopback. Discover repeats these rules until one applies:
+// Gossip ports follow client ports and can be anywhere, so each node also listens on the lowest free discovery port
+// from 7898 on, on loopback. (A node without a fixed gossip port gossips there.) Nodes without addresses to join look
+// for others at all discovery ports, up to 7945. Discover repeats these rules until one applies:
 //
 //  1. If a living member knows its cluster's identity, that is the cluster.
-//  2. Otherwise the node with the lowest gossip port founds it; the others wait until
+//  2. Otherwise the node with the lowest discovery port founds it; the others wait until
 //     somebody has an identity, or until those before them are gone (about a second).
 //  3. A port is ignored if no process listens there, if the process refuses (another cluster's
-//     name or identity, another gossip key, --isolated, no Troupe), or if it has given no
+//     name or identity, another cluster secret, --isolated, no Troupe), or if it has given no
 //     proper answer for two seconds (Timing.Patience). Until that is known of every other
 //     port no node founds a cluster.
 //  4. The founder holds all free ports below its own until SetClusterID, so that a node that
@@ -26,6 +27,6 @@
 // So there are two clusters only if a node does not answer for two seconds at that time, or if another program
 // leaves its port to a node at that moment. The two refuse each other, and both log it.
 //
-// memberlist parses the input at the gossip port. Malformed input is counted, and logged once a second at most
-// (log.go).
+// Packets are encrypted, and connections authenticated, with keys derived from the cluster secret. Other input is
+// counted, and logged once a second at most (log.go).
 package membership

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 const (
@@ -31,13 +33,11 @@ var (
 	ErrSelf = errors.New("that is this node itself")
 	// ErrNoNode: nobody listens there.
 	ErrNoNode = errors.New("nobody listens there")
-	// ErrKey: gossip there is encrypted with another key.
-	ErrKey = errors.New("the gossip keys differ")
 )
 
 // Join calls the nodes at addrs, host or host:port, at all addresses that the hosts
 // have, and succeeds if one took this node in. The error names why each did not: a
-// *Refusal for a node of another cluster, ErrKey, ErrSelf, ErrNoNode.
+// *Refusal for a node of another cluster, auth.ErrMismatch, ErrSelf, ErrNoNode.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 	targets, err := resolve(ctx, addrs)
@@ -156,13 +156,13 @@ func (m *Membership) absent() []string {
 
 // call joins the nodes at these addresses and returns those that took this one in.
 func (m *Membership) call(addrs []string) (joined []string, err error) {
-	results := make([]error, len(addrs))
+	answered, results := make([]string, len(addrs)), make([]error, len(addrs))
 	places := make(chan struct{}, maxDials)
 	var calls sync.WaitGroup
 	for i, addr := range addrs {
 		places <- struct{}{}
 		calls.Go(func() {
-			results[i] = m.callOne(addr)
+			answered[i], results[i] = m.callAny(m.candidates(addr))
 			<-places
 		})
 	}
@@ -170,12 +170,41 @@ func (m *Membership) call(addrs []string) (joined []string, err error) {
 	var errs []error
 	for i, err := range results {
 		if err == nil {
-			joined = append(joined, addrs[i])
+			joined = append(joined, answered[i])
 		} else {
-			errs = append(errs, fmt.Errorf("%s: %w", addrs[i], err))
+			errs = append(errs, fmt.Errorf("%s: %w", answered[i], err))
 		}
 	}
 	return joined, errors.Join(errs...)
+}
+
+// candidates returns the addresses to try for a result of resolve. Gossip ports follow client ports, so a host without
+// a port is tried at this node's own gossip port, at the default one, and on loopback at the first discovery port.
+func (m *Membership) candidates(addr string) []string {
+	if _, _, err := net.SplitHostPort(addr); err == nil {
+		return []string{addr}
+	}
+	at := func(port int) string { return net.JoinHostPort(addr, strconv.Itoa(port)) }
+	all := []string{at(m.port), at(DefaultPort)}
+	if net.ParseIP(addr).IsLoopback() {
+		all = append(all, at(m.conf.BasePort))
+	}
+	return slices.Compact(all)
+}
+
+// callAny calls the addresses in order until a node accepts or refuses this one. It returns that address and the
+// result, or else the first failure.
+func (m *Membership) callAny(addrs []string) (addr string, err error) {
+	for _, next := range addrs {
+		result := m.callOne(next)
+		if _, refused := errors.AsType[*Refusal](result); result == nil || refused || errors.Is(result, auth.ErrMismatch) {
+			return next, result
+		}
+		if err == nil {
+			addr, err = next, result
+		}
+	}
+	return addr, err
 }
 
 // callOne exchanges lists with the node at ip:port.
@@ -197,10 +226,8 @@ func (m *Membership) callOne(addr string) error {
 	if strings.Contains(text, syscall.ECONNREFUSED.Error()) {
 		return ErrNoNode
 	}
-	for _, k := range keyTrouble {
-		if strings.Contains(text, k.theirs) {
-			return fmt.Errorf("%w: %s", ErrKey, k.ours)
-		}
+	if strings.Contains(text, auth.ErrMismatch.Error()) {
+		return m.conf.Secret.Mismatch()
 	}
 	_, after, _ := strings.Cut(text, "failed to join ")
 	return fmt.Errorf("no answer of a Troupe node (%s)", strings.TrimSpace(after))
@@ -213,7 +240,7 @@ func (m *Membership) isSelf(addr string) bool {
 		return true
 	}
 	host, port, err := net.SplitHostPort(addr)
-	if err != nil || port != strconv.Itoa(m.port) {
+	if err != nil || port != strconv.Itoa(m.port) && port != strconv.Itoa(m.localPort()) {
 		return false
 	}
 	ip, bound := net.ParseIP(host), net.ParseIP(m.conf.Bind)
@@ -233,16 +260,17 @@ func (m *Membership) isSelf(addr string) bool {
 	})
 }
 
-// resolve returns every address of every host, as ip:port.
+// resolve returns every address of every host, as ip:port, or as a bare IP address if no port was given.
 func resolve(ctx context.Context, addrs []string) ([]string, error) {
 	var all []string
 	var errs []error
 	for _, addr := range addrs {
 		host, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			host, port = strings.Trim(addr, "[]"), strconv.Itoa(DefaultPort)
+		hasPort := err == nil
+		if !hasPort {
+			host = strings.Trim(addr, "[]")
 		}
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
+		if n, err := strconv.ParseUint(port, 10, 16); hasPort && (err != nil || n == 0) || host == "" {
 			errs = append(errs, fmt.Errorf("%q is no address to join", addr))
 			continue
 		}
@@ -252,7 +280,11 @@ func resolve(ctx context.Context, addrs []string) ([]string, error) {
 			continue
 		}
 		for _, ip := range ips {
-			all = append(all, net.JoinHostPort(ip.String(), port))
+			if hasPort {
+				all = append(all, net.JoinHostPort(ip.String(), port))
+			} else {
+				all = append(all, ip.String())
+			}
 		}
 	}
 	slices.Sort(all)

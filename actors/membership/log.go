@@ -47,7 +47,7 @@ func (r *reporter) Write(line []byte) (int, error) {
 		for _, phrase := range badInput {
 			if strings.Contains(text, phrase) {
 				r.bad.Add(1)
-				r.warn("bad input on the gossip port", plainText(text))
+				r.warn("bad input on the gossip port", text)
 				return n, nil
 			}
 		}
@@ -84,21 +84,4 @@ func (r *reporter) warn(what, detail string) {
 	r.mu.Unlock()
 	const longest = 400 // a detail may quote what came in
 	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "more_since_last", suppressed)
-}
-
-// keyTrouble are memberlist's words for gossip keys that differ, and ours.
-var keyTrouble = []struct{ theirs, ours string }{
-	{"o installed keys could decrypt", "that node has another gossip key than this one"},
-	{"remote state is encrypted and encryption is not configured", "that node has a gossip key, this one has none"},
-	{"encryption is configured but remote state is not encrypted", "that node has no gossip key, this one has one"},
-}
-
-// plainText puts the libraries' words about keys into ours.
-func plainText(text string) string {
-	for _, k := range keyTrouble {
-		if strings.Contains(text, k.theirs) {
-			return k.ours + ": " + text
-		}
-	}
-	return text
 }

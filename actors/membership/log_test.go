@@ -85,7 +85,7 @@ func TestParseMember(t *testing.T) {
 
 func TestResolve(t *testing.T) {
 	got, err := resolve(context.Background(), []string{"10.0.0.1", "[fd00::1]:9", "fd00::2", "10.0.0.1:7946", "x:y:z"})
-	want := "10.0.0.1:7946 [fd00::1]:9 [fd00::2]:7946"
+	want := "10.0.0.1 10.0.0.1:7946 [fd00::1]:9 fd00::2"
 	if strings.Join(got, " ") != want || err == nil {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -99,7 +99,7 @@ func TestConfig(t *testing.T) {
 	for what, spoil := range map[string]func(*Config){
 		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) { c.Cluster = "" }, "zone": func(c *Config) { c.Zone = " " },
 		"identity": func(c *Config) { c.ID = "1" }, "cluster's identity": func(c *Config) { c.ClusterID = "1" },
-		"key": func(c *Config) { c.Key = make([]byte, 17) }, "port": func(c *Config) { c.Port = 70000 },
+		"port":    func(c *Config) { c.Port = 70000 },
 		"address": func(c *Config) { c.Bind = "no.such.host.invalid" },
 	} {
 		c := good

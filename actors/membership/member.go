@@ -33,6 +33,7 @@ type Member struct {
 	// Addr is an IP address.
 	Addr                                          string
 	GossipPort, ActorPort, StreamPort, ClientPort int
+	DiscoveryPort                                 int // 0 if the node listens only on its gossip port
 	Zone                                          string
 	Cluster, ClusterID                            string
 	Recovery                                      Recovery
@@ -55,6 +56,9 @@ func (m *Member) ClusterNow() string { return cmp.Or(m.Recovery.ID, m.ClusterID)
 // GossipAddr is where the member can be joined.
 func (m *Member) GossipAddr() string { return net.JoinHostPort(m.Addr, strconv.Itoa(m.GossipPort)) }
 
+// localPort is the port at which nodes on the same machine find the member. The lowest one bootstraps the cluster.
+func (m *Member) localPort() int { return cmp.Or(m.DiscoveryPort, m.GossipPort) }
+
 // wireVersion is of the tags, and of how the catalog carries out its entries. A node with another one is not understood.
 // 2: a member may keep its shards' data on a disk.
 const wireVersion = "2"
@@ -64,7 +68,7 @@ const (
 	tagVersion, tagCluster, tagClusterID = "v", "c", "i"
 	tagID, tagIncarnation, tagPorts      = "n", "k", "p"
 	tagZone, tagIsolated, tagRecovery    = "z", "x", "r"
-	tagWitness                           = "w"
+	tagWitness, tagDiscoveryPort         = "w", "d"
 )
 
 func (c *Config) tags(clusterID string, r Recovery) map[string]string {
@@ -79,6 +83,9 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 	}
 	if c.Witness {
 		tags[tagWitness] = "1"
+	}
+	if c.discoveryPort != 0 {
+		tags[tagDiscoveryPort] = strconv.Itoa(c.discoveryPort)
 	}
 	if r.Times > 0 {
 		tags[tagRecovery] = fmt.Sprintf("%d,%s", r.Times, r.ID)
@@ -125,6 +132,11 @@ func parseMember(s *serf.Member) (Member, error) {
 		}
 		*to = int(port)
 	}
+	discoveryPort, err := strconv.ParseUint(cmp.Or(t[tagDiscoveryPort], "0"), 10, 16)
+	if err != nil {
+		return bad("its ports")
+	}
+	m.DiscoveryPort = int(discoveryPort)
 	switch s.Status {
 	case serf.StatusFailed:
 		m.Status = Failed

@@ -67,6 +67,9 @@ func Start(c Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
+	if conf.Discoverable && conf.Port != 0 {
+		conf.discoveryPort = transport.listenForDiscovery(&conf)
+	}
 	m := &Membership{
 		conf: conf, port: port, reporter: r,
 		admission: &admission{conf: &conf, log: r, own: conf.ClusterID},

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 const patience = 20 * time.Second // for what takes a second or two
@@ -39,11 +41,14 @@ func freeBase(t *testing.T) int {
 	return 0
 }
 
+// testSecret is also used by the child process of TestPause.
+var testSecret, _ = auth.Parse("the cluster secret of these tests")
+
 func config(t *testing.T, base int, name string) Config {
 	t.Helper()
 	return Config{
 		Name: name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
-		ClientPort: 6380, ActorPort: 7950, StreamPort: 7960, Zone: "north",
+		ClientPort: 6380, ActorPort: 7950, StreamPort: 7960, Zone: "north", Secret: testSecret,
 		Timing: Timing{Rejoin: 300 * time.Millisecond, Patience: 500 * time.Millisecond},
 	}
 }
@@ -136,7 +141,6 @@ func TestMembersFailAndLeave(t *testing.T) {
 	var mu sync.Mutex
 	var told []string
 	c := config(t, base, "a")
-	c.Key = bytes.Repeat([]byte{7}, 32)
 	c.ClusterID = id("c")
 	c.OnChange = func(list []Member) {
 		mu.Lock()

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		os.Exit(m.Run())
 	}
-	c := Config{Name: "child", BasePort: base, Cluster: "test", ID: id("c"), Incarnation: 1}
+	c := Config{Name: "child", BasePort: base, Cluster: "test", ID: id("c"), Incarnation: 1, Secret: testSecret}
 	node, err := Start(c)
 	if err == nil {
 		err = node.Join([]string{fmt.Sprint("127.0.0.1:", base)})

@@ -1,40 +1,81 @@
 package membership
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log"
 	"net"
+	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 // maxStreams bounds the connections to the gossip port that are served at a time;
 // memberlist itself takes what comes, and each may hold memory until it times out.
 const maxStreams = 128
 
-// transport is memberlist's own with that limit.
+// transport is memberlist's own with that limit, and with authenticated connections. memberlist would otherwise
+// buffer up to 20 MB from anyone before it tries to decrypt it.
 type transport struct {
 	*memberlist.NetTransport
-	streams chan net.Conn
-	open    atomic.Int32
-	dropped *reporter
-	done    chan struct{}
-	stop    sync.Once
+	auth      auth.Server
+	discovery net.Listener // nil if the node has no discovery port
+	streams   chan net.Conn
+	open      atomic.Int32
+	dropped   *reporter
+	ctx       context.Context // ends with Shutdown
+	cancel    context.CancelFunc
 }
 
-func newTransport(bind string, port int, logger *log.Logger, r *reporter) (*transport, error) {
-	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{bind}, BindPort: port, Logger: logger})
+func newTransport(c *Config, port int, logger *log.Logger, r *reporter) (*transport, error) {
+	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger})
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{NetTransport: inner, streams: make(chan net.Conn), dropped: r, done: make(chan struct{})}
+	t := &transport{NetTransport: inner, streams: make(chan net.Conn), dropped: r}
+	// Any recipient will do, because everything after the handshake is encrypted and a relay gains nothing.
+	t.auth = auth.Server{Secret: c.Secret, Purpose: auth.Gossip, IsRecipient: func(string) bool { return true }}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	go t.pump()
 	return t, nil
+}
+
+// listenForDiscovery also accepts connections at the first free discovery port, and returns that port. It returns 0
+// if the node cannot be reached on loopback or no port is free.
+func (t *transport) listenForDiscovery(c *Config) int {
+	if ip := net.ParseIP(c.Bind); !ip.IsLoopback() && !ip.IsUnspecified() {
+		return 0
+	}
+	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {
+		l, err := net.Listen("tcp", net.JoinHostPort(c.loopback(), strconv.Itoa(port)))
+		if err != nil {
+			continue
+		}
+		t.discovery = l
+		go func() {
+			for {
+				switch conn, err := l.Accept(); {
+				case err == nil:
+					go t.admit(conn)
+				case errors.Is(err, net.ErrClosed):
+					return
+				default: // The process may have run out of file descriptors.
+					time.Sleep(discoverEvery)
+				}
+			}
+		}()
+		return port
+	}
+	t.dropped.logger.Warn("no discovery port is free, so other nodes on this machine need --join to find this one",
+		"first", c.BasePort, "last", c.BasePort+PortSpan-1)
+	return 0
 }
 
 // listen takes the configured port, or the next free one from the first on.
@@ -42,7 +83,7 @@ func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error
 	if c.Port != 0 {
 		deadline := time.Now().Add(bindPatience)
 		for {
-			t, err := newTransport(c.Bind, c.Port, logger, r)
+			t, err := newTransport(c, c.Port, logger, r)
 			if err == nil {
 				return t, c.Port, nil
 			}
@@ -53,7 +94,7 @@ func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error
 		}
 	}
 	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {
-		t, err := newTransport(c.Bind, port, logger, r)
+		t, err := newTransport(c, port, logger, r)
 		if err == nil {
 			return t, port, nil
 		}
@@ -67,27 +108,58 @@ func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error
 // inUse tells whether somebody else has the port; memberlist keeps the text only.
 func inUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
 
-// pump hands connections on while there is room for them.
+// pump authenticates the connections to the gossip port.
 func (t *transport) pump() {
 	for {
 		select {
 		case c := <-t.NetTransport.StreamCh():
-			if t.open.Add(1) > maxStreams {
-				t.open.Add(-1)
-				t.dropped.bad.Add(1)
-				t.dropped.warn("too many connections to the gossip port", c.RemoteAddr().String())
-				_ = c.Close()
-				continue
-			}
-			select {
-			case t.streams <- &stream{Conn: c, open: &t.open}:
-			case <-t.done:
-				_ = c.Close()
-			}
-		case <-t.done:
+			go t.admit(c)
+		case <-t.ctx.Done():
 			return
 		}
 	}
+}
+
+// admit hands a connection to memberlist if it authenticates and there is room for it.
+func (t *transport) admit(c net.Conn) {
+	if err := t.auth.Accept(t.ctx, c); err != nil {
+		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
+			t.dropped.bad.Add(1)
+			t.dropped.warn("refused a connection to the gossip port", fmt.Sprintf("%s: %v", c.RemoteAddr(), err))
+		}
+		return
+	}
+	if t.open.Add(1) > maxStreams {
+		t.open.Add(-1)
+		t.dropped.bad.Add(1)
+		t.dropped.warn("too many connections to the gossip port", c.RemoteAddr().String())
+		_ = c.Close()
+		return
+	}
+	select {
+	case t.streams <- &stream{Conn: c, open: &t.open}:
+	case <-t.ctx.Done():
+		_ = c.Close()
+	}
+}
+
+// DialTimeout implements memberlist.Transport.
+func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.auth.Secret.Connect(ctx, c, auth.Gossip, ""); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	return t.DialTimeout(a.Addr, timeout)
 }
 
 // StreamCh implements memberlist.Transport.
@@ -97,7 +169,10 @@ func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 // closed, as they wait for whoever takes their last connections.
 func (t *transport) Shutdown() error {
 	err := t.NetTransport.Shutdown()
-	t.stop.Do(func() { close(t.done) })
+	if t.discovery != nil {
+		_ = t.discovery.Close()
+	}
+	t.cancel()
 	return err
 }
 
@@ -109,7 +184,7 @@ func (t *transport) abandon() {
 			case <-t.PacketCh():
 			case c := <-t.streams:
 				_ = c.Close()
-			case <-t.done:
+			case <-t.ctx.Done():
 				return
 			}
 		}

@@ -13,19 +13,33 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/auth"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 )
 
-// throw writes bytes to a port and reads until the other side is through with them.
+// connect returns an authenticated connection without TLS.
+func connect(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return c, auth.Secret{}.Connect(ctx, c, auth.Control, addr)
+}
+
+// throw authenticates, writes bytes to a port and reads until the other side is through with them.
 func throw(t testing.TB, addr string, b []byte) {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
+	c, err := connect(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
+	throwAt(c, b)
+}
+
+func throwAt(c net.Conn, b []byte) {
 	defer c.Close()
 	if _, err := c.Write(b); err != nil {
 		return
@@ -92,7 +106,7 @@ func TestRecordedBytes(t *testing.T) {
 	said := bytes.Clone(p.said[0])
 	p.mu.Unlock()
 	for i := range uint64(3) {
-		again, err := net.Dial("tcp", b.Addr())
+		again, err := connect(t.Context(), b.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +137,8 @@ func TestRecordedBytes(t *testing.T) {
 // hostile is a connection that speaks Proto.Actor's protocol as it likes.
 func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
 	t.Helper()
-	conn, err := grpc.Dial(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(connect),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,6 @@
 // A request and its answer of 128 bytes take about 0.1 ms and 100 allocations on both nodes, on loopback. That is
 // enough for control, and too much for the data path.
 //
-// The port uses mutual TLS 1.3 (TLS, MakeAuthority, MakeCertificate). On loopback, or if the operator allows it, it is
-// plain; then every process that can connect is trusted.
+// Every connection proves the cluster secret (package auth). It also uses mutual TLS 1.3 (TLS, MakeAuthority,
+// MakeCertificate), except on loopback or where the operator waives encryption.
 package transport

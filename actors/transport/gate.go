@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -24,10 +26,11 @@ var (
 )
 
 // gate is the credentials of the port and of connections to peers. It sees each
-// connection before gRPC does: it bounds and counts them, looks whether they are
+// connection before gRPC does: it bounds, counts and authenticates them, looks whether they are
 // HTTP/2 at all, and closes those that are still shaking hands when the port stops.
 type gate struct {
 	tls    *TLS // nil: plain
+	auth   *auth.Server
 	refuse func(reason string, from string, err error)
 
 	mu      sync.Mutex
@@ -37,21 +40,30 @@ type gate struct {
 	open    atomic.Int64 // connections after their handshake
 }
 
-func newGate(t *TLS, refuse func(string, string, error)) *gate {
-	return &gate{tls: t, refuse: refuse, shaking: map[net.Conn]struct{}{}, limit: maxConnections}
+func newGate(t *TLS, server *auth.Server, refuse func(string, string, error)) *gate {
+	return &gate{tls: t, auth: server, refuse: refuse, shaking: map[net.Conn]struct{}{}, limit: maxConnections}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (g *gate) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if g.tls == nil {
-		return insecure.NewCredentials().ClientHandshake(ctx, authority, conn)
+	if g.tls != nil {
+		host, _, err := net.SplitHostPort(authority)
+		if err != nil {
+			host = authority
+		}
+		conn = tls.Client(conn, g.tls.ClientConfig(host))
 	}
-	host, _, err := net.SplitHostPort(authority)
-	if err != nil {
-		host = authority
+	if err := g.auth.Secret.Connect(ctx, conn, auth.Control, authority); err != nil {
+		return nil, nil, err
 	}
-	return credentials.NewTLS(g.tls.ClientConfig(host)).ClientHandshake(ctx, authority, conn)
+	return conn, authenticated{}, nil
 }
+
+// authenticated is the credentials.AuthInfo of an outgoing connection.
+type authenticated struct{}
+
+// AuthType implements credentials.AuthInfo.
+func (authenticated) AuthType() string { return "gate" }
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC has set a
 // deadline for it.
@@ -71,13 +83,11 @@ func (g *gate) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 	return conn, info, nil
 }
 
-func (g *gate) shake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	base := insecure.NewCredentials()
+func (g *gate) shake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if g.tls != nil {
-		base = credentials.NewTLS(g.tls.ServerConfig())
+		conn = tls.Server(conn, g.tls.ServerConfig())
 	}
-	conn, _, err := base.ServerHandshake(raw)
-	if err != nil {
+	if err := g.auth.Accept(context.Background(), conn); err != nil { // gate.close ends it by closing the socket
 		return nil, nil, err
 	}
 	first := make([]byte, len(preface))

@@ -9,8 +9,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/actors/auth"
 )
 
 func authority(t testing.TB, name string) Pair {
@@ -80,10 +84,46 @@ func TestMutualTLS(t *testing.T) {
 	}
 	for _, junk := range []string{"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"} {
 		before := b.Refused()
-		throw(t, b.Addr(), []byte(junk))
+		c, err := net.Dial("tcp", b.Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		throwAt(c, []byte(junk))
 		eventually(t, "junk is counted", func() bool { return b.Refused() > before })
 	}
 	unharmed(t, b, a)
+}
+
+// A process without the cluster secret is refused in both directions, even if it has a certificate that the nodes'
+// authority has signed, as clients do when they share that authority.
+func TestSecretIsRequired(t *testing.T) {
+	other, err := auth.Parse(auth.Generate())
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared := authority(t, "shared")
+	for _, certificate := range []*TLS{nil, load(t, files(t, t.TempDir(), shared, shared, "127.0.0.1"))} {
+		member := start(t, "a", func(c *Config) { c.TLS = certificate })
+		stranger := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
+		for _, pair := range [][2]*node{{stranger, member}, {member, stranger}} {
+			if _, err := pair[0].Request(within(t), pair[1].Addr(), kindGuest, nil); !errors.Is(err, ErrUnreachable) {
+				t.Errorf("TLS %t: got %v, want ErrUnreachable", certificate != nil, err)
+			}
+			eventually(t, "the mismatch is logged", func() bool {
+				return strings.Contains(pair[1].log.String(), auth.ErrMismatch.Error())
+			})
+		}
+	}
+}
+
+// A node that advertises a name is reached at that name and at its address.
+func TestAdvertisedName(t *testing.T) {
+	a, b := start(t, "a", nil), start(t, "b", func(c *Config) { c.Advertise = "localhost" })
+	a.echo(t, b.Addr())
+	a.echo(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(b.Port())))
+	if b.isOwnAddr(a.Addr()) || b.isOwnAddr(net.JoinHostPort("192.0.2.1", strconv.Itoa(b.Port()))) {
+		t.Error("the node accepts a handshake that was meant for another address")
+	}
 }
 
 // handshake connects a client to a server over TLS and says what both say.

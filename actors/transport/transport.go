@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/system"
 )
 
@@ -59,8 +61,9 @@ type Config struct {
 	// this is.
 	Self  func() (id string, incarnation uint64)
 	Epoch func() uint64
-	// TLS nil: everything is sent in the clear, and everybody who reaches the port
-	// is trusted. The caller knows whether that is allowed.
+	// Secret authenticates every connection, with or without TLS.
+	Secret auth.Secret
+	// TLS is nil if messages are not encrypted. The caller decides whether that is allowed.
 	TLS    *TLS
 	Logger *slog.Logger
 }
@@ -135,7 +138,8 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		epoch: time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.gate = newGate(config.TLS, t.refuse)
+	t.gate = newGate(config.TLS, &auth.Server{Secret: config.Secret, Purpose: auth.Control, IsRecipient: t.isOwnAddr},
+		t.refuse)
 	t.peers.known = map[string]*peer{}
 	t.calls.open = map[uint64]*call{}
 	// A transport that takes the place of another goes on where time is, so that
@@ -144,6 +148,23 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 	t.calls.next = uint64(t.epoch.UnixNano())
 	t.reported.Store(-int64(reportEvery))
 	return t
+}
+
+// isOwnAddr reports whether addr, which an authenticated peer has dialed, is this node's advertised address. Peers
+// that learned the address from gossip dial the IP address that an advertised name resolves to.
+func (t *Transport) isOwnAddr(addr string) bool {
+	if addr == t.addr {
+		return true
+	}
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || port != strconv.Itoa(t.port) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, connectTimeout)
+	defer cancel()
+	advertised, _, _ := net.SplitHostPort(t.addr)
+	own, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised) // A name that does not resolve matches nothing.
+	return slices.ContainsFunc(own, net.ParseIP(host).Equal)
 }
 
 // freePort returns a port that was free just now.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/system"
 )
 
@@ -378,7 +379,12 @@ func newProxy(t testing.TB, to string) *proxy {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial("tcp", to)
+			// The proxy authenticates to both sides itself, because a handshake cannot be relayed.
+			server := auth.Server{Purpose: auth.Control, IsRecipient: func(string) bool { return true }}
+			if server.Accept(context.Background(), in) != nil {
+				continue
+			}
+			out, err := connect(context.Background(), to)
 			if err != nil {
 				in.Close()
 				continue

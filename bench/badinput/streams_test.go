@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
@@ -140,6 +141,20 @@ func (s *streams) attackStream(t *testing.T) *attacker {
 	return a
 }
 
+// authenticated connects to the port for streams, and proves the cluster secret.
+func (s *streams) authenticated(t *testing.T) *attacker {
+	t.Helper()
+	a, self := s.attackStream(t), s.status.Node(s.status.Self)
+	secret, err := auth.Parse(target.ClusterSecret)
+	if err == nil {
+		err = secret.Connect(t.Context(), a.TCPConn, auth.Peer, fmt.Sprintf("%s/%d", self.ID, self.Incarnation))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
 // frame reads a frame.
 func (a *attacker) frame() (kind byte, id uint64, content []byte) {
 	a.t.Helper()
@@ -158,7 +173,7 @@ func (a *attacker) frame() (kind byte, id uint64, content []byte) {
 // intrude says hello as the other node.
 func (s *streams) intrude(t *testing.T) *attacker {
 	t.Helper()
-	a := s.attackStream(t)
+	a := s.authenticated(t)
 	a.send(s.hello())
 	if kind, _, why := a.frame(); kind != frameWelcome || len(why) > 0 {
 		t.Fatalf("frame %d: %s", kind, why)
@@ -243,9 +258,10 @@ func (s *streams) strangers(t *testing.T) {
 	}
 	for _, b := range attacks {
 		s.attackStream(t).ended(b)
+		s.authenticated(t).ended(b)
 	}
 	// Who says nothing is not waited for.
-	silent := s.attackStream(t)
+	silent := s.authenticated(t)
 	silent.send(hello[:10])
 	if _, err := io.Copy(io.Discard, silent.TCPConn); err != nil && strings.Contains(err.Error(), "timeout") {
 		t.Error("a silent stranger is waited for")

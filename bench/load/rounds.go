@@ -107,6 +107,9 @@ func (r *run) driver(jobs []drive.Job) drive.Driver {
 			return drive.Builtin{}
 		}
 	}
+	if r.cfg.Password != "" {
+		r.note("redis-benchmark takes the password as an argument, so other users of this machine could see it with ps")
+	}
 	return external
 }
 

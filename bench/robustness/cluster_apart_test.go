@@ -83,11 +83,11 @@ func TestClusterOverNetworkNeedsKeys(t *testing.T) {
 	for _, args := range [][]string{
 		{"--bind", cmp.Or(outer, "0.0.0.0"), "--join", "192.0.2.2"},
 		{"--advertise", "192.0.2.1", "--join", "192.0.2.2"},
-		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--gossip-key", "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="},
+		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret", "a secret is no encryption"},
 	} {
 		p := troupe(t, append(args, "--port", "0")...)
 		code, out := p.exitCode(t), p.stderr.String()
-		for _, want := range []string{"--gossip-key", "--tls-cert", "--insecure"} {
+		for _, want := range []string{"--tls-cert", "--insecure"} {
 			if code != 1 || p.stdout.String() != "" || !strings.Contains(out, want) {
 				t.Errorf("%v ends with %d and does not say %s: %q %q", args, code, want, p.stdout.String(), out)
 			}

@@ -160,7 +160,9 @@ func launch(t testing.TB, env []string, args ...string) *process {
 			p.cmd.Env = append(p.cmd.Env, e)
 		}
 	}
-	if !slices.ContainsFunc(args, func(a string) bool { return a == "dev" || strings.HasPrefix(a, "--cluster") }) {
+	isolated := !slices.ContainsFunc(args, func(a string) bool { return a == "dev" || strings.HasPrefix(a, "--cluster") })
+	p.cmd.Env = append(p.cmd.Env, target.NodeEnv(isolated)...)
+	if isolated {
 		p.cmd.Env = append(p.cmd.Env, "TROUPE_ISOLATED=true") // whatever else runs on this machine
 	}
 	p.cmd.Env = append(append(p.cmd.Env, noSave), env...)

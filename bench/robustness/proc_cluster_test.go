@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -53,6 +54,7 @@ type node struct {
 	host    string
 	port    int
 	slots   int // the port of a Redis Cluster
+	console int
 	gossip  int
 	actor   int
 	stream  int
@@ -106,8 +108,8 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 // add makes one more node.
 func (c *cluster) add() *node {
 	c.t.Helper()
-	p := freePorts(c.t, 5)
-	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossip: p[1], actor: p[2], stream: p[3], slots: p[4]}
+	p := freePorts(c.t, 6)
+	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossip: p[1], actor: p[2], stream: p[3], slots: p[4], console: p[5]}
 	if c.place != nil {
 		c.place(n)
 	}
@@ -130,7 +132,7 @@ func (n *node) args() []string {
 	args := []string{
 		"--bind", n.host, "--port", strconv.Itoa(n.port), "--slots-port", strconv.Itoa(n.slots), "--gossip-port", strconv.Itoa(n.gossip), "--actor-port", strconv.Itoa(n.actor),
 		"--stream-port", strconv.Itoa(n.stream), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.join, ","),
-		"--log-level", "info",
+		"--console-port", strconv.Itoa(n.console), "--log-level", "info",
 	}
 	if n.founds {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.join)))
@@ -176,6 +178,11 @@ func begin(t testing.TB, cmd *exec.Cmd) *process {
 		if !strings.HasPrefix(e, "TROUPE_") {
 			cmd.Env = append(cmd.Env, e)
 		}
+	}
+	if len(cmd.Args) > 1 {
+		cmd.Env = append(cmd.Env, target.NodeEnv(slices.Contains(cmd.Args, "--isolated"))...)
+	} else { // A plain `troupe` runs in a network namespace, and takes its default ports.
+		cmd.Env = append(cmd.Env, "TROUPE_CLUSTER_SECRET="+target.ClusterSecret)
 	}
 	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // two event loops, on any machine
 	cmd.Stdout, cmd.Stderr = &p.stdout, &p.stderr

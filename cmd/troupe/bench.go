@@ -100,7 +100,7 @@ func nodeLaunch(cfg *load.Config) error {
 	cfg.Launch = target.Launch{
 		Program: program,
 		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}", "--stream-port={stream-port}",
-			"--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
+			"--slots-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
 	}
 	return nil
 }

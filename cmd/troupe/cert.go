@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway"
@@ -27,9 +26,9 @@ that is advertised by name needs its address too. Without a HOST it is this mach
 
     troupe cert 10.0.0.1 10.0.0.2 db3.example.com,10.0.0.3
 
-The first run also makes the cluster's own authorities: one for nodes and one for clients, so that no
-client can pass for a node. Later runs use them, to add nodes or clients, or to renew certificates, which
-last two years. A running node takes new files at once.`
+The first run also makes the cluster secret, which only nodes get, and two authorities: one for nodes and
+one for clients, so that no client can pass for a node. Later runs use them, to add nodes or clients, or
+to renew certificates, which last two years. A running node takes new certificates at once.`
 
 // The files in a folder that `troupe cert` makes.
 const (
@@ -37,7 +36,6 @@ const (
 	clientCAFile = "clients-ca.pem" // that of clients
 	certFile     = "cert.pem"
 	keyFile      = "key.pem"
-	gossipFile   = "gossip.key"
 
 	authorityDir = "authority"
 	usualClient  = "client"
@@ -76,7 +74,7 @@ func checkNames(out string, hosts, clients []string) error {
 		}
 	}
 	for _, name := range clients {
-		_, err := os.Stat(filepath.Join(out, name, gossipFile))
+		_, err := os.Stat(filepath.Join(out, name, auth.FileName))
 		if err == nil || slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
 			return fmt.Errorf("--client %s: that is the name of a node's folder: give another one", name)
 		}
@@ -101,7 +99,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	for _, list := range hosts {
 		names := strings.Split(list, ",")
 		firsts = append(firsts, names[0])
-		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, gossipFile: a.gossip}
+		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, auth.FileName: a.secret}
 		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), more); err != nil {
 			return err
 		}
@@ -118,14 +116,14 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 // authority is the secrets of a cluster.
 type authority struct {
 	nodes, clients transport.Pair
-	gossip         []byte // in base64
+	secret         []byte
 }
 
 // openAuthority reads the authority in out, or makes it.
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
-		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, gossipFile: &a.gossip,
+		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, auth.FileName: &a.secret,
 	}
 	if !create {
 		for name, into := range files {
@@ -138,9 +136,7 @@ func openAuthority(out string, create bool) (a authority, err error) {
 	if earlier, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(earlier) > 0 {
 		return a, fmt.Errorf("%s is missing: put it back, or begin another cluster with another --out", dir)
 	}
-	key := make([]byte, 32)
-	_, _ = rand.Read(key) // never fails
-	a.gossip = append(base64.StdEncoding.AppendEncode(nil, key), '\n')
+	a.secret = []byte(auth.Generate() + "\n")
 	if a.nodes, err = transport.MakeAuthority("Troupe nodes"); err == nil {
 		a.clients, err = transport.MakeAuthority("Troupe clients")
 	}

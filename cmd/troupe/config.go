@@ -39,7 +39,7 @@ var manyWords = []string{
 }
 
 // secrets are the flags whose value can be in a file of its own, which the flag NAME-file names.
-var secrets = []string{"requirepass", "masterauth", "gossip-key", "alert-webhook"}
+var secrets = []string{"requirepass", "masterauth", "alert-webhook"}
 
 // addOtherSettings adds a hidden flag for each setting that has none yet, and the flags for secrets.
 func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/gateway"
 )
 
 // maxDevNodes bounds what one terminal is to start.
@@ -46,6 +47,9 @@ func devCommand() *cobra.Command {
 				defer os.RemoveAll(made)
 				dir = made
 			}
+			if !c.Flags().Changed("slots-port") {
+				slots = gateway.DerivedPort("slots-port", port)
+			}
 			d, err := newDev(c, node.Flags(), nodes, port, slots, dir)
 			if err != nil {
 				return err
@@ -58,7 +62,7 @@ func devCommand() *cobra.Command {
 	f.IntVar(&nodes, "nodes", 3, "how many nodes")
 	f.IntVar(&port, "port", 6379, "`port` of the first node; the others take the ports after it")
 	f.IntVar(&slots, "slots-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
-		"after it; 0: any free ones")
+		"after it; the default is --port + 1200; 0: any free ones")
 	f.StringVar(&dir, "dir", "", "`folder` for what the nodes keep; none: a temporary one that goes with them")
 	under(f, "Clients", "port", "slots-port")
 	under(f, "Cluster", "nodes", "dir")
@@ -115,9 +119,13 @@ func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir s
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
 	}
-	var all []string // flags that every node gets
+	var all, secretEnv []string // flags that every node gets
 	node.VisitAll(func(f *pflag.Flag) {
-		if f.Changed && !isDevFlag(f.Name) && f.Name != passwordFlag {
+		switch {
+		case !f.Changed || isDevFlag(f.Name):
+		case isSecretFlag(f.Name): // not among the arguments, which all users of the machine can see
+			secretEnv = append(secretEnv, variable(f.Name)+"="+f.Value.String())
+		default:
 			all = append(all, "--"+f.Name+"="+f.Value.String())
 		}
 	})
@@ -142,10 +150,7 @@ func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir s
 		}
 		cmd := exec.Command(program, append(args, all...)...)
 		cmd.Args[0] = os.Args[0] // so that its hints can be typed as this program was
-		cmd.Env = append(os.Environ(), variable(childFlag)+"=true")
-		if d.pass != "" { // not among the arguments, which all users of the machine can see
-			cmd.Env = append(cmd.Env, variable(passwordFlag)+"="+d.pass)
-		}
+		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{variable(childFlag) + "=true"})
 		apart(cmd)
 		d.children = append(d.children, &child{name: name, port: port + i, slots: slotsPort(i), cmd: cmd})
 	}

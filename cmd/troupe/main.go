@@ -15,6 +15,7 @@ import (
 )
 
 func main() {
+	hideSecretArgs()
 	// A reader of the output that has gone, such as tee after Ctrl-C, must not end a node
 	// that is handing its data over.
 	signal.Ignore(syscall.SIGPIPE)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -22,7 +23,30 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Setenv(variable("save"), noSave) // for all nodes of these tests, also those in other processes
-	os.Exit(m.Run())
+	// The ports that are derived from a random client port may belong to another test.
+	os.Setenv(variable("slots-port"), "0")
+	os.Setenv(variable("console-port"), "0")
+	home, err := useTemporaryHome()
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(home)
+	m.Run()
+}
+
+// useTemporaryHome keeps the nodes' default cluster secret out of the real home directory. The go command, which some
+// tests run, keeps its caches and settings.
+func useTemporaryHome() (string, error) {
+	for _, name := range []string{"GOCACHE", "GOPATH", "GOENV"} {
+		if value, err := exec.Command("go", "env", name).Output(); err == nil {
+			os.Setenv(name, strings.TrimSpace(string(value)))
+		}
+	}
+	home, err := os.MkdirTemp("", "troupe-home-")
+	if err != nil {
+		return "", err
+	}
+	return home, os.Setenv("HOME", home)
 }
 
 // buffer is output that is read while it is written.

@@ -19,7 +19,8 @@ import (
 type memberFlags struct {
 	gateway.ClusterConfig
 	isolated, insecure bool
-	gossipKey, tlsDir  string
+	secret, secretFile string
+	tlsDir             string
 	cert, key, ca      string
 	tlsName            string
 	shards             int
@@ -27,7 +28,7 @@ type memberFlags struct {
 
 func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringSliceVar(&m.Join, "join", nil, "`addresses` of nodes to join, with commas\nhost or host:gossip-port; all addresses of a host "+
-		"are tried, again and again, until one answers; none: the nodes on this machine")
+		"are tried, again and again, until one answers; without a port, this node's own gossip port and 7946; none: the nodes on this machine")
 	f.IntVar(&m.Expect, "bootstrap-expect", 0, "found a cluster once `n` nodes are there\nall of which are told the same --join and n; "+
 		"0: wait until there is a cluster to join")
 	f.StringVar(&m.Dir, "dir", "", "`folder` for its data and its place in the cluster\nboth are there again when it is started again, "+
@@ -45,23 +46,29 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	under(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
-	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (the next free one from 7946 on)")
-	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (the next free one from 7950 on)")
-	f.IntVar(&m.StreamPort, "stream-port", 0, "`port` of data between nodes (any free one)")
+	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (--port + 1567, so 7946)")
+	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (--port + 2230, so 8609)")
+	f.IntVar(&m.StreamPort, "stream-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
 	under(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "stream-port")
 
-	f.StringVar(&m.gossipKey, "gossip-key", "", "`key` of gossip: 16, 24 or 32 bytes in base64, the same on all nodes (openssl rand -base64 32)")
+	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret that all nodes of the cluster share\n"+
+		"only its owner may have access. The default is ~/.troupe/cluster.secret, which is created on first use; "+
+		"a user without a writable home directory gets cluster.secret in --dir")
+	f.StringVar(&m.secret, "cluster-secret", "", "the `secret` itself, at least 16 characters (openssl rand -base64 32)")
+	under(f, "Authentication between nodes", "cluster-secret-file", "cluster-secret")
+
 	f.StringVar(&m.cert, "tls-cert", "", "PEM `file` with this node's certificate, for its --advertise (if that is a name, for its address, too)")
 	f.StringVar(&m.key, "tls-key", "", "PEM `file` with its private key")
 	f.StringVar(&m.ca, "tls-ca", "", "PEM `file` with the authority that has signed the certificates of all nodes; files that are replaced "+
 		"are read again")
 	f.StringVar(&m.tlsName, "tls-name", "", "`name` that the certificates of all nodes are for, in place of their addresses\nfor nodes whose addresses change, such as pods")
-	f.BoolVar(&m.insecure, "insecure", false, "let nodes speak in the clear over a network: only where nobody else can reach their ports")
-	under(f, "Encryption between nodes", "gossip-key", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
+	f.BoolVar(&m.insecure, "insecure", false, "do not encrypt traffic between nodes\n"+
+		"nodes still prove the cluster secret; use it only where nobody else can read or change that traffic")
+	under(f, "Encryption between nodes", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
-var errKeys = errors.New("nodes that speak over a network need --gossip-key, --tls-cert, --tls-key and --tls-ca, " +
-	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can reach the network")
+var errKeys = errors.New("nodes that speak over a network need --tls-cert, --tls-key and --tls-ca, " +
+	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can read the traffic")
 
 // apply makes the node's configuration of the flags.
 func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
@@ -96,9 +103,6 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 		}
 		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1) // clients from everywhere, nodes on this machine
 	}
-	if c.GossipKey, err = readGossipKey(m.gossipKey); err != nil {
-		return err
-	}
 	if m.cert != "" || m.key != "" || m.ca != "" {
 		if err := m.checkFiles(); err != nil {
 			return err
@@ -110,11 +114,17 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 		cfg.StreamTLS = &gateway.StreamTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()
-	if !loopback && !m.insecure && (c.TLS == nil || c.GossipKey == nil) {
+	if !loopback && !m.insecure && c.TLS == nil {
 		return errKeys
 	}
 	cfg.Cluster = &c
-	return nil
+	if c.Isolated { // It keeps the zero Secret, which no other process can prove.
+		return nil
+	}
+	// A node that is told both its gossip port and whom to join does not take part in local discovery.
+	c.Discoverable = len(c.Join) == 0 || !cmd.Flags().Changed("gossip-port")
+	c.Secret, err = m.loadSecret(cmd.Flags())
+	return err
 }
 
 const (

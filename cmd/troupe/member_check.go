@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,16 +68,4 @@ func (m *memberFlags) checkFiles() error {
 		}
 	}
 	return nil
-}
-
-// readGossipKey reads --gossip-key; none is nil.
-func readGossipKey(text string) ([]byte, error) {
-	if text == "" {
-		return nil, nil
-	}
-	key, err := base64.StdEncoding.DecodeString(text)
-	if n := len(key); err != nil || n != 16 && n != 24 && n != 32 {
-		return nil, errors.New("--gossip-key: give 16, 24 or 32 bytes in base64: `openssl rand -base64 32` makes some")
-	}
-	return key, nil
 }

@@ -52,9 +52,9 @@ func TestNodeFlags(t *testing.T) {
 		"--bind 203.0.113.1":                                  "--bind 203.0.113.1: this machine has no such address",
 		"--bind nosuchhost.invalid":                           "--bind nosuchhost.invalid: no address is known by this name",
 		"--bind 127.0.0.1,192.0.2.1":                          "--bind 192.0.2.1: this machine has no such address",
-		"--advertise 192.0.2.1":                               "need --gossip-key, --tls-cert",
-		"--gossip-key x!":                                     "--gossip-key: give 16, 24 or 32 bytes",
-		"--gossip-key YWJj":                                   "--gossip-key: give 16, 24 or 32 bytes",
+		"--advertise 192.0.2.1":                               "need --tls-cert",
+		"--cluster-secret short":                              "--cluster-secret: a cluster secret must have 16 to",
+		"--cluster-secret-file nowhere":                       "nowhere: no such file",
 		"--tls-cert nowhere":                                  "--tls-cert nowhere: no such file",
 		"--tls-cert member_test.go":                           "--tls-key is missing",
 		"--name my,node":                                      "--name my,node: give 1 to 64 letters",
@@ -86,7 +86,7 @@ func taken(t *testing.T) string {
 // TestClusterFlagsFromEnvironment: each has a variable.
 func TestClusterFlagsFromEnvironment(t *testing.T) {
 	cmd := nodeCommand()
-	for _, flag := range []string{"cluster", "name", "zone", "dir", "advertise", "gossip-key", "tls-cert", "tls-key", "tls-ca"} {
+	for _, flag := range []string{"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca"} {
 		t.Setenv(variable(flag), "x-"+flag)
 	}
 	t.Setenv("TROUPE_JOIN", "a:1,b")

@@ -10,7 +10,7 @@ func metricsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "metrics",
 		Short: "Write a dashboard for Grafana, or alerting rules for Prometheus",
-		Long: "Each node answers /metrics at the port of its page, 9121 or the next free one: let Prometheus scrape all of them as one job.\n" +
+		Long: "Each node answers /metrics at the port of its page, 9121 by default: let Prometheus scrape all of them as one job.\n" +
 			"Dashboards and rules for redis_exporter work as they are. These add what only Troupe has: shards, copies, its own alerts.",
 		Example: "  troupe metrics dashboard > troupe.json\n  troupe metrics rules > /etc/prometheus/troupe.yml",
 		Args:    cobra.NoArgs,

@@ -27,7 +27,8 @@ const nodeHelp = `Starts a node and serves Redis clients until it is told to sto
 its data over to the other nodes first, or the last one saves it in dump.rdb, which the next node that
 founds a cluster in its folder reads. A second Ctrl-C ends it at once.
 
-On one machine nodes find each other and are one cluster: start as many as you like, without flags.
+On one machine a user's nodes find each other and are one cluster: start as many as you like, without flags.
+Nodes prove to each other that they have the same cluster secret, by default that in ~/.troupe/cluster.secret.
 Over a network they join only those that they are told of, and encrypt what they say to each other.
 These three, one on each machine, found a cluster as soon as all of them are there:
 
@@ -55,8 +56,9 @@ func nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: atMostAFile, RunE: n.run}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken")
-	f.IntVar(&cfg.SlotsPort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster\nwithout this flag any free one, which the node names when it starts")
+	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken. "+
+		"The defaults of the node's other ports follow the port that it takes")
+	f.IntVar(&cfg.SlotsPort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` makes --port one for clients of a Redis Cluster, too")
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
@@ -68,7 +70,7 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
 	f.StringVar(&n.save, "save", settings.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
 		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
-	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nwithout this flag the next free one, if it is taken; 0: none")
+	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nthe default is --port + 2742; 0: none")
 	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
 	under(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	under(f, "Watching", "console-port", "log-level")

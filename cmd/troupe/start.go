@@ -109,6 +109,9 @@ func (n *nodeStart) persistenceNotes(flags *pflag.FlagSet) (notes []string) {
 	return notes
 }
 
+// portFlags are the flags whose defaults are derived from the client port.
+var portFlags = []string{"slots-port", "gossip-port", "actor-port", "stream-port", "console-port"}
+
 // configure completes the node's configuration.
 func (n *nodeStart) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
@@ -127,6 +130,11 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 	}
 	cfg.PortGiven, cfg.Console.Given = flags.Changed("port"), flags.Changed("console-port")
 	cfg.Dump.NoLog = !bool(n.appendOnly)
+	for _, name := range portFlags {
+		if !flags.Changed(name) {
+			cfg.DerivedPorts = append(cfg.DerivedPorts, name)
+		}
+	}
 	if err := n.member.apply(cfg, cmd); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -27,7 +28,8 @@ func addTLSFlags(f *pflag.FlagSet, cfg *gateway.Config, m *memberFlags) {
 		"tls-ca-cert-file", "PEM `file` with the authorities that sign the certificates of clients",
 		"tls-auth-clients", "`whether` clients must show a certificate: yes, no or optional (yes)",
 		"tls-protocols", "`versions` of TLS: TLSv1.2, TLSv1.3 or both (both)",
-		"tls-cluster", "`yes` makes --slots-port speak TLS, and nodes use these files with each other unless --tls-cert is given")
+		"tls-cluster", "`yes` makes --slots-port speak TLS, and nodes use these files with each other unless --tls-cert is given\n"+
+			"a certificate alone never admits a node: it must also prove the cluster secret")
 }
 
 // findFiles fills in the files and keys that --tls-dir and --tls-cluster stand for. Those that were given stay.
@@ -39,11 +41,10 @@ func (m *memberFlags) findFiles(cfg *gateway.Config) error {
 		return nil
 	}
 	in := func(name string) string { return filepath.Join(m.tlsDir, name) }
-	key, err := os.ReadFile(in(gossipFile))
+	_, err := os.Stat(in(auth.FileName))
 	if err != nil {
-		return fmt.Errorf("--tls-dir %s: %s: %w; give the folder that `troupe cert` has made for this node", m.tlsDir, gossipFile, errors.Unwrap(err))
+		return fmt.Errorf("--tls-dir %s: %s: %w; give the folder that `troupe cert` has made for this node", m.tlsDir, auth.FileName, errors.Unwrap(err))
 	}
-	m.gossipKey = cmp.Or(m.gossipKey, strings.TrimSpace(string(key)))
 	m.cert, m.key, m.ca = cmp.Or(m.cert, in(certFile)), cmp.Or(m.key, in(keyFile)), cmp.Or(m.ca, in(caFile))
 	for name, file := range map[string]string{"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile} {
 		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], in(file))))

@@ -31,6 +31,9 @@ func somePorts(t *testing.T, n int) []int {
 // background runs a node with these flags until stop is called, or the test ends.
 func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
+	if !strings.Contains(format, "--isolated") { // The ports derived from a random one may belong to another test.
+		format = "--gossip-port=0 --actor-port=0 --stream-port=0 " + format
+	}
 	out = &buffer{}
 	var running sync.WaitGroup
 	running.Go(func() {

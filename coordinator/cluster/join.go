@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/membership"
 )
 
@@ -25,6 +26,9 @@ func (c *Cluster) meet(ctx, background context.Context) (found bool, err error) 
 	if c.clusterID() != "" {
 		c.remeet(background)
 		if err := c.calls.first(ctx); len(c.o.Join) > 0 && refused(err) {
+			if errors.Is(err, auth.ErrMismatch) { // The directory may well be the right one.
+				return false, words(err)
+			}
 			return false, fmt.Errorf("--dir %s is of a node of another cluster than that at --join: give this node another --dir, or leave "+
 				"--join out (%w)", c.o.Dir, words(err))
 		}
@@ -165,7 +169,7 @@ func refused(err error) bool {
 	for _, e := range parts(err) {
 		var refusal *membership.Refusal
 		switch {
-		case errors.As(e, &refusal), errors.Is(e, membership.ErrKey):
+		case errors.As(e, &refusal), errors.Is(e, auth.ErrMismatch):
 			some = true
 		case errors.Is(e, membership.ErrSelf):
 		default:

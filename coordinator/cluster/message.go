@@ -15,9 +15,9 @@ const (
 	kindRaft      transport.Kind = 1 + iota // between replicas of the catalog
 	kindHeartbeat                           // to the leader
 	kindBeatAck                             // from it
-	kindPropose                             // a request: an entry, to the leader or to a node that knows it
+	kindPropose                             // a request, only as kindJoin: a join entry, to any member
 	kindRebalance                           // a request to the leader: to rebalance at once
-	kindDecide                              // kindPropose to the leader, which does not send it on
+	kindDecide                              // a request to the leader: an entry to propose
 	kindReport                              // a request to the leader: what members have reported with heartbeats
 	kindFound                               // a request: to let the sender found the cluster
 	kindWho                                 // a request: which process this is, by its incarnation

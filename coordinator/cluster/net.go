@@ -21,7 +21,7 @@ import (
 func (c *Cluster) startTransport() error {
 	first, tries := c.o.ActorPort, 1
 	if first == 0 {
-		first, tries = DefaultActorPort, actorPortSpan
+		first, tries = firstActorPort, actorPortSpan
 	}
 	id := c.id.ID
 	for port := first; port < first+tries; port++ {
@@ -32,7 +32,7 @@ func (c *Cluster) startTransport() error {
 			c.transport, err = transport.Start(c.o.System, transport.Config{
 				Bind: c.o.Bind, Port: port, Advertise: c.o.Host, ClusterID: c.clusterID,
 				Self:  func() (string, uint64) { return id, c.incarnation },
-				Epoch: c.epoch, TLS: c.o.TLS, Logger: c.o.Logger,
+				Epoch: c.epoch, Secret: c.o.Secret, TLS: c.o.TLS, Logger: c.o.Logger,
 			})
 		}
 		switch {
@@ -46,15 +46,14 @@ func (c *Cluster) startTransport() error {
 		}
 	}
 	if tries == 1 {
-		return fmt.Errorf("port %d is taken: give another one with --actor-port, or none for the next that is free", first)
+		return fmt.Errorf("port %d is taken: give another one with --actor-port", first)
 	}
 	return fmt.Errorf("none of the ports %d to %d is free: give one that is with --actor-port", first, first+tries-1)
 }
 
 // handle answers requests of others.
 func (c *Cluster) handle() {
-	c.transport.HandleRequest(kindPropose, c.proposed)
-	c.transport.HandleRequest(kindJoin, c.proposed)
+	c.transport.HandleRequest(kindJoin, c.joinRequested)
 	c.transport.HandleRequest(kindDecide, c.decided)
 	c.transport.HandleRequest(kindElect, c.elected)
 	c.transport.HandleRequest(kindReport, c.reported)
@@ -81,7 +80,8 @@ func (c *Cluster) startMembership() error {
 		origin = c.id.Cluster
 	}
 	c.membership, err = membership.Start(membership.Config{
-		Name: c.o.Name, Bind: c.o.Bind, Port: c.o.GossipPort, BasePort: c.o.basePort, Advertise: c.o.Host, Key: c.o.GossipKey,
+		Name: c.o.Name, Bind: c.o.Bind, Port: c.o.GossipPort, BasePort: c.o.basePort, Advertise: c.o.Host,
+		Discoverable: c.o.Discoverable, Secret: c.o.Secret,
 		Cluster: c.o.Cluster, ClusterID: origin, ID: c.id.ID, Incarnation: c.incarnation,
 		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), StreamPort: c.o.StreamPort, Zone: c.o.Zone, Part: membership.Part{Witness: c.o.Witness, Isolated: c.o.Isolated},
 		Logger: c.o.Logger, OnChange: func(all []membership.Member) {
@@ -93,7 +93,7 @@ func (c *Cluster) startMembership() error {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && c.o.GossipPort != 0: // serf keeps only the text of the error
-		return fmt.Errorf("port %d is taken: give another one with --gossip-port, or none for the next that is free", c.o.GossipPort)
+		return fmt.Errorf("port %d is taken: give another one with --gossip-port", c.o.GossipPort)
 	}
 	return fmt.Errorf("listen for gossip (--gossip-port): %w", err)
 }

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -35,16 +37,18 @@ type Options struct {
 	// 0: this node never founds one.
 	Join   []string
 	Expect int
-	// GossipKey and TLS are for encryption between nodes.
-	GossipKey []byte
-	TLS       *transport.TLS
+	// Discoverable lets other nodes on this machine find this one although its GossipPort is fixed.
+	Discoverable bool
+	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
+	Secret auth.Secret
+	TLS    *transport.TLS
 	Founding
 	System *system.System
 	Logger *slog.Logger
 	// Progress is called with a text that says what the node waits for.
 	Progress func(w Waiting, what string)
 
-	basePort int // where gossip ports begin, 0: where they usually do; for tests
+	basePort int // where gossip ports begin, 0: where they usually do
 }
 
 // Storage is what outlives the node's process.
@@ -163,11 +167,11 @@ func (h *Hooks) complete() {
 	}
 }
 
-// DefaultActorPort is where ports for control messages begin; several nodes on one
-// machine take one after the other.
+// A node without a fixed port for control messages takes the next free one of these. They lie below the discovery
+// ports, so they never take a port that another node derives from a usual client port.
 const (
-	DefaultActorPort = 7950
-	actorPortSpan    = 64
+	firstActorPort = membership.DiscoveryPort - actorPortSpan
+	actorPortSpan  = 64
 )
 
 var errExpect = errors.New("--bootstrap-expect needs --join, the addresses of the nodes that are expected")
@@ -181,6 +185,9 @@ func (o *Options) check() error {
 	}
 	if o.Shards < 1 || o.Shards > catalog.MaxShards {
 		return fmt.Errorf("%d shards: a cluster has 1 to %d", o.Shards, catalog.MaxShards)
+	}
+	if o.Isolated { // It stays off the discovery ports, where other nodes would warn that its secret differs.
+		o.basePort = cmp.Or(o.basePort, firstActorPort-membership.PortSpan)
 	}
 	o.Name = cmp.Or(o.Name, nodeName(o.Host, o.ClientPort))
 	return nil

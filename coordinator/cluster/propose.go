@@ -118,8 +118,24 @@ func (c *Cluster) CatalogLog() (index, bytes uint64) {
 	return status.Applied, status.LogBytes
 }
 
-// proposed answers a proposal of a node that may not know the leader.
-func (c *Cluster) proposed(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
+var errNotOwnJoin = errors.New("a join request may carry only the sender's own join")
+
+// isOwnJoin reports whether e is the join of the process that sent it. A non-member may propose nothing else.
+func isOwnJoin(from transport.From, e *catalog.Entry) bool {
+	m := e.GetJoin().GetMember()
+	return m != nil && string(m.GetId()) == from.ID && m.GetIncarnation() == from.Incarnation
+}
+
+// joinRequested answers a node that wants to join and may not know the leader. The entry is checked here, because the
+// leader takes a forwarded entry for this member's own.
+func (c *Cluster) joinRequested(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
+	e, err := troupev1.DecodeCatalogEntry(payload)
+	if err != nil {
+		return nil, err
+	}
+	if !isOwnJoin(from, e) {
+		return nil, errNotOwnJoin
+	}
 	if addr := c.leaderAddr(); addr != "" && addr != from.Address {
 		return c.transport.Request(ctx, addr, kindDecide, payload)
 	}
@@ -127,7 +143,7 @@ func (c *Cluster) proposed(ctx context.Context, from transport.From, payload []b
 }
 
 // decided answers a proposal that is for the leader.
-func (c *Cluster) decided(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
+func (c *Cluster) decided(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	if r := c.raft(); r == nil || !r.Status().IsLeader {
 		return nil, errNoLeader
 	}
@@ -139,6 +155,15 @@ func (c *Cluster) decided(ctx context.Context, _ transport.From, payload []byte)
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
 		*troupev1.CatalogEntry_TakeOver, *troupev1.CatalogEntry_Raise, *troupev1.CatalogEntry_Rewind:
 		return nil, errMessage // only the leader itself may propose it
+	}
+	isMember := false
+	c.store.with(func(s *catalog.State) { isMember = s.ByID(from.ID) != nil })
+	switch {
+	case isMember || isOwnJoin(from, e):
+	case e.GetJoin() != nil: // A removed node has forwarded it. An error, unlike a refusal, lets the joiner try another.
+		return nil, errNotOwnJoin
+	default:
+		return encodeResult(catalog.Result{Refused: catalog.UnknownMember}), nil
 	}
 	if join := e.GetJoin(); join != nil {
 		if err := c.vacant(ctx, join); errors.Is(err, catalog.NameTaken) {

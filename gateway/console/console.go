@@ -31,7 +31,6 @@ const DefaultPort = 9121
 
 // Limits of what the page's server takes.
 const (
-	portsToTry = 100
 	headerWait = 5 * time.Second
 	maxRequest = 1 << 20          // bytes of a body
 	maxLogin   = 64 << 10         // bytes of a login's body, which anybody may send
@@ -48,7 +47,7 @@ const (
 type Config struct {
 	Bind      string
 	Port      int  // 0: there is no page, only alerts
-	PortGiven bool // never take another
+	PortGiven bool // Port must be used; otherwise any free port is
 	MaxConns  int  // open connections, at least 2
 	Server    *session.Server
 	Certs     *certs.Source                          // nil: the page is http, else https
@@ -103,22 +102,16 @@ func Start(cfg Config) (*Console, error) {
 	return c, nil
 }
 
-func listen(cfg *Config) (l net.Listener, err error) {
-	tries := portsToTry
+func listen(cfg *Config) (net.Listener, error) {
+	port := 0
 	if cfg.PortGiven {
-		tries = 1
+		port = cfg.Port
 	}
-	for port := cfg.Port; port < cfg.Port+tries; port++ {
-		if l, err = net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port))); err == nil {
-			return l, nil
-		}
+	l, err := net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port)))
+	if err != nil {
+		return nil, fmt.Errorf("--console-port %d: %w: give another one, or 0 for none", port, err)
 	}
-	if !cfg.PortGiven { // a node is not to fail for its page
-		if l, err = net.Listen("tcp", net.JoinHostPort(cfg.Bind, "0")); err == nil {
-			return l, nil
-		}
-	}
-	return nil, fmt.Errorf("--console-port %d: %w: give another one, or 0 for none", cfg.Port, err)
+	return l, nil
 }
 
 // Addr returns where the page is, nil: there is none.

@@ -31,6 +31,11 @@ func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
 	return tls.Client(&carrier{sock}, config)
 }
 
+// TLSAccepted is tls.Server for a connection that a driver will adopt after its handshake.
+func TLSAccepted(sock net.Conn, config *tls.Config) *tls.Conn {
+	return tls.Server(&carrier{sock}, config)
+}
+
 // TLSServer says how connections with TLS are accepted. Its functions are called on any goroutine.
 type TLSServer struct {
 	// Config returns the configuration for one handshake.
@@ -75,7 +80,7 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 	sock := pending.Conn
 	ctx, cancel := context.WithTimeout(ctx, handshakeWait)
 	defer cancel()
-	c := tls.Server(&carrier{sock}, s.Config())
+	c := TLSAccepted(sock, s.Config())
 	if err := c.HandshakeContext(ctx); err != nil {
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 			_, _ = sock.Write([]byte("-ERR this port speaks TLS only: connect with TLS, such as redis-cli --tls\r\n"))

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -192,6 +194,10 @@ func newPuppet(t testing.TB) *puppet {
 			c, err := l.Accept()
 			if err != nil {
 				return
+			}
+			server := auth.Server{Purpose: auth.Peer, IsRecipient: func(string) bool { return true }}
+			if server.Accept(context.Background(), c) != nil {
+				continue
 			}
 			if f, err := readFrame(c); err != nil || f.kind != kindHello {
 				c.Close()

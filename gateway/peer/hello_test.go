@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 )
 
@@ -65,6 +66,24 @@ func TestHelloIsRefused(t *testing.T) {
 		if got := n.net.Refused(); got != before+1 {
 			t.Errorf("%s: %d refusals are counted, want 1", name, got-before)
 		}
+	}
+	unaffected(t, nodes)
+}
+
+// A correct hello opens neither a peer connection nor a replication link without the cluster secret.
+func TestHelloNeedsTheSecret(t *testing.T) {
+	nodes, d := cluster(t, 2, options{})
+	n := nodes[0]
+	for _, k := range []kind{kindHello, kindLog} {
+		r := dialUnauthenticated(t, n)
+		r.send(greeting(n, d, 2, 1).append(nil, k))
+		if answer, _ := io.ReadAll(r.Conn); len(answer) > 0 {
+			t.Errorf("kind %d is answered with %q", k, answer)
+		}
+	}
+	// This is what a node sees if a process relays a handshake that was meant for another one.
+	if err := authenticate(t, dialUnauthenticated(t, n).Conn, nodes[1]); !errors.Is(err, auth.ErrWrongRecipient) {
+		t.Errorf("got %v, want ErrWrongRecipient", err)
 	}
 	unaffected(t, nodes)
 }

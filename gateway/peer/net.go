@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/netloop"
@@ -50,6 +51,8 @@ type Options struct {
 	Fenced func() bool
 	// Recovered is told of a panic that one connection has survived.
 	Recovered func(p any)
+	// Secret authenticates every connection, with or without TLS.
+	Secret auth.Secret
 	// Client and Server are the two sides of mutual TLS, nil: streams are plain.
 	Client func(host string) *tls.Config
 	Server *tls.Config
@@ -321,6 +324,11 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 	}
 	if n.Client != nil {
 		c = netloop.TLSClient(c, n.Client(m.Host))
+	}
+	handshake, cancel := context.WithTimeout(ctx, helloPatience)
+	defer cancel()
+	if err := n.Secret.Connect(handshake, c, auth.Peer, recipientName(m)); err != nil {
+		return nil, err
 	}
 	d := n.env.Where.Load()
 	me := d.Me()

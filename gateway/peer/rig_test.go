@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/netloop"
@@ -194,13 +195,7 @@ func (n *node) listen() {
 		n.t.Fatal(err)
 	}
 	n.addr = l.Addr().(*net.TCPAddr)
-	if n.net.Server != nil {
-		n.net.ServeTLS(l)
-		return
-	}
-	if err := n.driver.Serve(l, n.net.Open); err != nil {
-		n.t.Fatal(err)
-	}
+	n.net.Serve(l)
 }
 
 // silent is a client that says nothing: the connection that requests are made for.
@@ -394,8 +389,21 @@ type raw struct {
 	net.Conn
 }
 
-// dial connects to a node's stream port.
+// dial connects to a node's stream port, and authenticates.
 func dial(t testing.TB, n *node) *raw {
+	t.Helper()
+	r := dialUnauthenticated(t, n)
+	if err := authenticate(t, r.Conn, n); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func authenticate(t testing.TB, c net.Conn, n *node) error {
+	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Where.Load().Me()))
+}
+
+func dialUnauthenticated(t testing.TB, n *node) *raw {
 	t.Helper()
 	c, err := net.Dial("tcp", n.addr.String())
 	if err != nil {

@@ -50,8 +50,8 @@ func outlived(s *serving) bool {
 	return m != nil && m.Incarnation != s.process
 }
 
-// Open is the netloop.Opener of the port for streams.
-func (n *Net) Open(c *netloop.Conn, worker any) netloop.Session {
+// openServing is the netloop.Opener for connections that have authenticated.
+func (n *Net) openServing(c *netloop.Conn, worker any) netloop.Session {
 	s := &serving{net: n, conn: c, loop: n.LoopOf(worker)}
 	c.Apart = true
 	s.patient = time.AfterFunc(helloPatience, func() {

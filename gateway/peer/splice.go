@@ -42,13 +42,3 @@ type spliced struct {
 
 // NetConn is that of tls.Conn, for netloop.Unanswered.
 func (s spliced) NetConn() net.Conn { return s.outer.NetConn() }
-
-// ServeTLS accepts connections of peers on l until the net is closed.
-func (n *Net) ServeTLS(l net.Listener) {
-	n.done.Go(func() {
-		<-n.ctx.Done()
-		l.Close()
-	})
-	server := netloop.TLSServer{Config: func() *tls.Config { return n.Server }, Open: n.Open, OpenVerified: n.Open, Refused: n.refuse}
-	n.done.Go(func() { server.Serve(n.driver, l) })
-}

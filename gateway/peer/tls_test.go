@@ -99,31 +99,38 @@ func TestTLSStrangers(t *testing.T) {
 	other := certified(t, newAuthority(t))
 	before := n.net.Refused()
 
-	plain := dial(t, n)
+	plain := dialUnauthenticated(t, n)
 	plain.send(greeting(n, d, 2, 1).append(nil, kindHello))
 	plain.closed()
-	c := tls.Client(dial(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
+	c := tls.Client(dialUnauthenticated(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
 	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("welcome without a certificate")
 	}
-	c = tls.Client(dial(t, n).Conn, other.ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
 	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("another authority's node is satisfied")
 	}
 	config := other.ClientConfig("127.0.0.1")
 	config.InsecureSkipVerify = true
-	c = tls.Client(dial(t, n).Conn, config)
+	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
 	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("welcome with another authority's certificate")
 	}
-	await(t, "four refusals", func() bool { return n.net.Refused() == before+4 })
+	c = tls.Client(dialUnauthenticated(t, n).Conn, certified(t, authority).ClientConfig("127.0.0.1"))
+	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+		t.Error("a certificate is accepted without the cluster secret")
+	}
+	await(t, "five refusals", func() bool { return n.net.Refused() == before+5 })
 
 	// With the certificate a hello is wanted all the same; who says nothing, before or
 	// after the handshake, is not waited for.
 	mine := certified(t, authority)
 	h := greeting(n, d, 2, 1)
 	h.clusterID = strings.Repeat("f", 40)
-	c = tls.Client(dial(t, n).Conn, mine.ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, mine.ClientConfig("127.0.0.1"))
+	if err := authenticate(t, c, n); err != nil {
+		t.Fatal(err)
+	}
 	n.net.refusals.last.Store(0) // so that this is logged, whenever the last was
 	if err := greet(c, kindHello, h); err == nil || !strings.Contains(err.Error(), "it belongs to the cluster") {
 		t.Error("another cluster: ", err)
@@ -135,7 +142,7 @@ func TestTLSStrangers(t *testing.T) {
 	if !found {
 		t.Errorf("the log does not tell who it was: %q", n.log.all())
 	}
-	silent, shaken := dial(t, n), dial(t, n)
+	silent, shaken := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
 	c = tls.Client(shaken.Conn, mine.ClientConfig("127.0.0.1"))
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
@@ -155,7 +162,7 @@ func TestAcceptingGoesOn(t *testing.T) {
 	n := start(t, options{change: encrypted(certified(t, authority))})
 	l := &failing{fails: 3, conns: make(chan net.Conn)}
 	d := plan(2)
-	n.net.ServeTLS(l)
+	n.net.Serve(l)
 	n.follow(d, 1)
 	near, far := tcpPair(t)
 	select {
@@ -164,6 +171,9 @@ func TestAcceptingGoesOn(t *testing.T) {
 		t.Fatal("nobody accepts any more")
 	}
 	c := tls.Client(far, certified(t, authority).ClientConfig("127.0.0.1"))
+	if err := authenticate(t, c, n); err != nil {
+		t.Fatal(err)
+	}
 	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err != nil {
 		t.Error(err)
 	}

@@ -39,11 +39,25 @@ func Start(t testing.TB, opt Options) *Server {
 	// Isolated: whatever else runs on this machine is left alone.
 	args := append([]string{"--isolated", "--save", "", "--port", strconv.Itoa(port)}, opt.Args...)
 	cmd := exec.Command(bin, args...)
-	cmd.Env = append(os.Environ(), opt.Env...)
+	cmd.Env = slices.Concat(os.Environ(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
 	if cmd.Dir = opt.Dir; cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
 	}
 	return run(t, cmd, port)
+}
+
+// ClusterSecret is the cluster secret of the nodes that tests start.
+const ClusterSecret = "the cluster secret of the tests"
+
+// NodeEnv returns the environment variables for a node that a test starts. They keep it out of the home directory, and
+// make it take free ports, because those derived from a random client port may belong to another test.
+func NodeEnv(isolated bool) []string {
+	env := []string{"TROUPE_SLOTS_PORT=0", "TROUPE_CONSOLE_PORT=0"}
+	if !isolated {
+		env = append(env, "TROUPE_CLUSTER_SECRET="+ClusterSecret,
+			"TROUPE_GOSSIP_PORT=0", "TROUPE_ACTOR_PORT=0", "TROUPE_STREAM_PORT=0")
+	}
+	return env
 }
 
 // Build compiles cmd/troupe and returns the path of the binary.

@@ -10,9 +10,11 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/bench/freeport"
 )
 
@@ -75,8 +77,11 @@ func environment() []string {
 			kept = append(kept, v)
 		}
 	}
-	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no")
+	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no", "TROUPE_CLUSTER_SECRET="+clusterSecret())
 }
+
+// clusterSecret is shared by the nodes that this process starts, so that they stay apart from the user's own nodes.
+var clusterSecret = sync.OnceValue(auth.Generate)
 
 // await calls ready until it succeeds, the process ends, or time is up.
 func (p *program) await(ctx context.Context, limit time.Duration, ready func(context.Context) error) error {

@@ -22,7 +22,7 @@ auth:
   existingSecret: "" # with the key password
 # Between nodes.
 tls:
-  existingSecret: "" # with gossip-key (openssl rand -base64 32), ca.crt, tls.key, and tls.crt for this name:
+  existingSecret: "" # with cluster-secret (openssl rand -base64 32), ca.crt, tls.key, and tls.crt for this name:
   name: troupe-node
 
 persistence:
@@ -42,11 +42,11 @@ service:
 bind: 0.0.0.0
 ports:
   redis: 6379
-  slots: 6380 # for clients that are made for a Redis Cluster
+  slots: 7579 # for clients that are made for a Redis Cluster
   console: 9121
   gossip: 7946
-  actor: 7950
-  stream: 7951
+  actor: 8609
+  stream: 8729
 
 # How long a pod may take to hand its keys over. It ends as soon as that is done.
 terminationGracePeriodSeconds: 3600

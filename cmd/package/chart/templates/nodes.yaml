@@ -55,7 +55,6 @@ spec:
             - --save=
             {{- end }}
             - --requirepass-file=/secrets/auth/password
-            - --gossip-key-file=/secrets/tls/gossip-key
             - --tls-ca=/secrets/tls/ca.crt
             - --tls-cert=/secrets/tls/tls.crt
             - --tls-key=/secrets/tls/tls.key
@@ -66,6 +65,7 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: TROUPE_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: {{ include "troupe.tlsSecret" . }}, key: cluster-secret}}}
             # For kubectl exec POD -- troupe cluster status
             - {name: TROUPE_PASS, valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}}
           ports:

@@ -25,7 +25,7 @@ data: {{ toJson .data }}
 {{- $authority := genCA "troupe" 3650 }}
 {{- $node := genSignedCert .Values.tls.name nil (list .Values.tls.name) 3650 $authority }}
 data:
-  gossip-key: {{ randBytes 32 | b64enc }}
+  cluster-secret: {{ randBytes 32 | b64enc }}
   ca.crt: {{ b64enc $authority.Cert }}
   tls.crt: {{ b64enc $node.Cert }}
   tls.key: {{ b64enc $node.Key }}

@@ -1,0 +1,19 @@
+// Package auth authenticates the connections between nodes with the cluster secret.
+//
+// The secret never leaves the process. HKDF-SHA256 derives one key from it for each Purpose. Gossip packets are
+// encrypted with one of these keys, and every TCP connection between nodes starts with this handshake:
+//
+//	client: magic, client nonce
+//	server: magic, server nonce
+//	client: recipient, HMAC(key, "client", both nonces, TLS binding, recipient)
+//	server: status,    HMAC(key, "server", both nonces, TLS binding, recipient)
+//
+// Each part of a proof defeats one attack. The nonces prevent replay. The role prevents reflecting a proof back to its
+// sender. The key prevents relaying a proof to a port with another purpose. The recipient, which names the node that
+// the client meant to reach, prevents a process that has taken the port of a stopped node from relaying the handshake
+// to a running one. The TLS binding (RFC 9266) prevents relaying it from one TLS session into another.
+//
+// The handshake is required with TLS too, so a certificate alone never makes its holder a node, even if one authority
+// signs the certificates of both nodes and clients. Without TLS only the start of a connection is authenticated: an
+// attacker who can read or change packets in transit can read or take over the connection.
+package auth

@@ -1,0 +1,192 @@
+package auth
+
+import (
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+)
+
+// FileName is the name of the secret's file in the directories where Troupe creates one.
+const FileName = "cluster.secret"
+
+// Limits on the length of a secret, in bytes.
+const (
+	minSecretLength = 16
+	maxSecretLength = 4096
+)
+
+// Purpose names what a derived key is used for.
+type Purpose string
+
+// The purposes of derived keys.
+const (
+	GossipEncryption Purpose = "gossip encryption"
+	Gossip           Purpose = "gossip connection"
+	Control          Purpose = "control connection"
+	Peer             Purpose = "peer connection" // includes replication links, which use the same port
+)
+
+// Secret is a cluster secret. The zero value is a random secret that is private to this process, so a node that was
+// given none accepts only nodes in the same process.
+type Secret struct {
+	value string
+	file  string // absolute path, or "" if the value was given directly
+}
+
+var processSecret = sync.OnceValue(Generate)
+
+// Generate returns the text of a new secret with at least 256 random bits.
+func Generate() string { return rand.Text() + rand.Text() }
+
+// Parse returns the secret with the given text. Surrounding white space is ignored.
+func Parse(text string) (Secret, error) {
+	text = strings.TrimSpace(text)
+	if len(text) < minSecretLength || len(text) > maxSecretLength {
+		return Secret{}, fmt.Errorf("a cluster secret must have %d to %d characters; "+
+			"`openssl rand -base64 32` generates one", minSecretLength, maxSecretLength)
+	}
+	return Secret{value: text}, nil
+}
+
+// Key derives the 32-byte key for a purpose.
+func (s Secret) Key(purpose Purpose) []byte {
+	value := s.value
+	if value == "" {
+		value = processSecret()
+	}
+	key, err := hkdf.Key(sha256.New, []byte(value), nil, "troupe "+string(purpose), sha256.Size)
+	if err != nil {
+		panic(err) // HKDF fails only for lengths that are not used here.
+	}
+	return key
+}
+
+// String says where the secret came from. It never includes the secret, so a Secret is safe to log.
+func (s Secret) String() string {
+	if s.file == "" {
+		return "--cluster-secret"
+	}
+	return s.file
+}
+
+// ErrMismatch reports that the other side of a connection does not have the same secret.
+var ErrMismatch = errors.New("the cluster secrets differ")
+
+// Mismatch returns ErrMismatch together with the way to resolve it.
+func (s Secret) Mismatch() error {
+	if s.file == "" {
+		return fmt.Errorf("%w: to form one cluster, give all nodes the same --cluster-secret, or copy the secret "+
+			"file of a member (by default ~/.troupe/%s) and give --cluster-secret-file", ErrMismatch, FileName)
+	}
+	return fmt.Errorf("%w: this node uses %s; to form one cluster, copy that file from a member to the joining node",
+		ErrMismatch, s.file)
+}
+
+// ReadFile reads a secret from a file. It refuses a file that other users can access. As an exception, the group may
+// read a file that root provides for an unprivileged node, because that is how Kubernetes mounts secrets.
+func ReadFile(path string) (Secret, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return Secret{}, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return Secret{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return Secret{}, err
+	}
+	forbidden := fs.FileMode(0o077)
+	if ownerOf(info) == 0 && os.Geteuid() != 0 {
+		forbidden = 0o037
+	}
+	if hasUnixPermissions && info.Mode()&forbidden != 0 {
+		return Secret{}, fmt.Errorf("other users can access the cluster secret (mode %04o): run `chmod 600 %s`",
+			info.Mode().Perm(), path)
+	}
+	text, err := io.ReadAll(io.LimitReader(f, 2*maxSecretLength))
+	if err != nil {
+		return Secret{}, err
+	}
+	s, err := Parse(string(text))
+	if err != nil {
+		return Secret{}, fmt.Errorf("%s: %w", path, err)
+	}
+	s.file = path
+	return s, nil
+}
+
+// Default returns the secret of a node that has none configured. home is the user's home directory and dataDir the
+// node's data directory; either may be "". The first rule that applies decides:
+//
+//  1. dataDir has a secret file.
+//  2. home belongs to the user, and .troupe/cluster.secret exists or can be created in it.
+//  3. A secret file can be created in dataDir, as in a container or a service without a home directory.
+func Default(home, dataDir string) (Secret, error) {
+	inDataDir := filepath.Join(dataDir, FileName)
+	if _, err := os.Stat(inDataDir); dataDir != "" && err == nil {
+		return readOwnFile(inDataDir)
+	}
+	inHome := filepath.Join(home, ".troupe", FileName)
+	var err error
+	if info, statErr := os.Stat(home); statErr != nil || ownerOf(info) != os.Geteuid() {
+		err = errors.New("this user has no home directory")
+	} else if err = create(inHome); err == nil {
+		return readOwnFile(inHome)
+	}
+	if dataDir != "" {
+		if err = create(inDataDir); err == nil {
+			return readOwnFile(inDataDir)
+		}
+	}
+	return Secret{}, fmt.Errorf("cannot create a cluster secret (%w): give --cluster-secret-file, "+
+		"a writable --dir to keep it in, or --isolated", err)
+}
+
+// readOwnFile is ReadFile for a path that the operator did not name. Another user could have planted that file.
+func readOwnFile(path string) (Secret, error) {
+	if info, err := os.Stat(path); err == nil && ownerOf(info) != os.Geteuid() && ownerOf(info) != 0 {
+		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: "+
+			"change its owner, or name it with --cluster-secret-file", path)
+	}
+	return ReadFile(path)
+}
+
+// create writes a new secret to path unless the file exists. The file appears complete or not at all, and is never
+// replaced, so nodes that start at the same time all read the same secret.
+func create(path string) error {
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, "."+FileName+"-") // mode 0600
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.WriteString(Generate() + "\n")
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Link(f.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if d, err := os.Open(dir); err == nil {
+		_ = d.Sync() // Not every file system can sync a directory.
+		d.Close()
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway"
+)
+
+// startProcess runs the program with the given home directory, and with no other environment.
+func startProcess(t *testing.T, home string, format string, args ...any) (*exec.Cmd, *buffer) {
+	t.Helper()
+	out := &buffer{}
+	cmd := exec.Command(os.Args[0], strings.Fields(fmt.Sprintf(format, args...))...)
+	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = []string{asProgram + "=1", "HOME=" + home}, t.TempDir(), out, out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	return cmd, out
+}
+
+// A node of another user does not join, whether it searches this machine or is pointed at the cluster. It does join
+// once it has the file that the error names. Meanwhile the process list does not show the password.
+func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
+	t.Parallel()
+	ports, owner, other := somePorts(t, 2), t.TempDir(), t.TempDir()
+	node := fmt.Sprintf("--cluster users-%d --console-port 0 --slots-port 0 --actor-port 0 --stream-port 0 ", ports[0])
+	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
+	out.await(t, "the first node")
+	if cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", member.Process.Pid)); err == nil {
+		if !strings.Contains(string(cmdline), "--requirepass\x00*******\x00") {
+			t.Errorf("ps shows %q", cmdline)
+		}
+	}
+	answers(t, remote{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
+
+	otherFile := filepath.Join(other, ".troupe", "cluster.secret")
+	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
+	out.await(t, "secrets differ")
+	out.await(t, otherFile)
+	stranger, out := startProcess(t, other, node+"--port 0 --dir d")
+	out.await(t, "the first node")
+	_ = stranger.Process.Kill()
+
+	secret, err := os.ReadFile(filepath.Join(owner, ".troupe", "cluster.secret"))
+	if err == nil {
+		err = os.WriteFile(otherFile, secret, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
+	out.await(t, "2 nodes")
+}
+
+func TestSecretSpan(t *testing.T) {
+	for _, c := range []struct{ previous, arg, want string }{
+		{"--requirepass", "a=b c", "*****"},
+		{"node", "--masterauth=abc", "--masterauth=***"},
+		{"--primaryauth", "abc", "***"},
+		{"--pass", "--port=1", "********"},
+		{"node", "--cluster-secret=abc", "--cluster-secret=***"},
+		{"--alert-webhook", "https://h/t", "***********"},
+		{"--user", "app on >pw", "app ******"},
+		{"node", "--user=app on >pw", "--user=app ******"},
+		{"--user", "app", "app"},
+		{"import", "redis://u:p@ss@host:6379", "redis://******@host:6379"},
+		{"import", "redis://host:6379", "redis://host:6379"},
+		{"--requirepass-file", "/a/b", "/a/b"},
+		{"--requirepass", "", ""},
+	} {
+		start, end := secretSpan(c.previous, c.arg)
+		if got := c.arg[:start] + strings.Repeat("*", end-start) + c.arg[end:]; got != c.want {
+			t.Errorf("%s %s: got %q, want %q", c.previous, c.arg, got, c.want)
+		}
+	}
+}
+
+// clientPortWithFreeDefaults returns a free port whose derived ports are free as well.
+func clientPortWithFreeDefaults(t *testing.T) int {
+search:
+	for {
+		port := somePorts(t, 1)[0]
+		for _, flag := range portFlags {
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", gateway.DerivedPort(flag, port)))
+			if err != nil {
+				continue search
+			}
+			l.Close()
+		}
+		return port
+	}
+}
+
+func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
+	t.Parallel()
+	port, home := clientPortWithFreeDefaults(t), t.TempDir()
+	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
+	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
+	answers(t, remote{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
+		`"slots_port":%d,"gossip_port":%d,"actor_port":%d,"stream_port":%d`, port+1200, port+1567, port+2230, port+2350))
+
+	taken := clientPortWithFreeDefaults(t)
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", taken+1200))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, out = startProcess(t, home, "--isolated --port %d", taken)
+	out.await(t, fmt.Sprintf("the default --slots-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
+	_, out = startProcess(t, home, "--isolated --port 65123")
+	out.await(t, "which is out of range")
+}
+
+func TestDefaultPortsOfNeighborsDoNotCollide(t *testing.T) {
+	used := map[int]bool{26379: true} // Sentinel
+	for _, first := range []int{6379, 17000} {
+		for port := first; port < first+100; port++ {
+			used[port] = true
+			for _, flag := range portFlags {
+				derived := gateway.DerivedPort(flag, port)
+				if used[derived] || derived >= 32768 {
+					t.Errorf("--%s for --port %d is %d", flag, port, derived)
+				}
+				used[derived] = true
+			}
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// A process that has the cluster secret but is not a member can propose nothing except its own join, whether it asks
+// the leader or a member that would forward the request.
+func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	g.found()
+	g.start(g.joiner())
+	g.oneCluster(2)
+	logger := slog.New(slog.DiscardHandler)
+	outsider, err := transport.Start(system.New(logger), transport.Config{
+		Bind: "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].clusterID, Epoch: func() uint64 { return 0 },
+		Self: func() (string, uint64) { return strings.Repeat("e", 40), 1 },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer outsider.Stop()
+	other := g.nodes[1].me()
+	other.ID, other.Name, other.RaftID = strings.Repeat("f", 40), "somebody-else", other.RaftID+1
+	for name, entry := range map[string]*catalog.Entry{
+		"settings":            catalog.NewSettings("requirepass", "stolen"),
+		"another node's join": catalog.NewJoin(other, nil, 1),
+	} {
+		for _, n := range g.nodes {
+			for _, kind := range []transport.Kind{kindJoin, kindPropose, kindDecide} {
+				addr := fmt.Sprint("127.0.0.1:", n.o.ActorPort)
+				reply, err := outsider.Request(within(t), addr, kind, entry.Encode())
+				if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
+					t.Fatal(err)
+				}
+				if result, _ := parseResult(reply); err == nil && result.Err() == nil {
+					t.Errorf("%s, kind %#x, at %s: accepted", name, kind, n.o.Name)
+				}
+			}
+		}
+	}
+	leader := g.nodes[0]
+	if settings := (Waiting{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Directory().Members) != 2 {
+		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Directory().Members)
+	}
+}
