@@ -18,7 +18,8 @@ func (g *Grouper) Follows(d Driver, call *saga.Call) bool {
 		return false
 	}
 	c := g.kinds[k].next
-	return c != nil && c.fits(k, call) && slices.ContainsFunc(c.members, func(m member) bool { return m.driver == d })
+	return c != nil && c.fits(k, call) && slices.ContainsFunc(c.members, func(m member) bool { return m.driver == d }) &&
+		g.shards.allows(g.n, call)
 }
 
 // Join is Add for a call that Follows.

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -23,6 +22,7 @@ type Grouper struct {
 	// queued counts the groups of repeats under way by the hash of their words.
 	queued map[uint64]int
 	spare  []*instance
+	shards shardAvailability
 }
 
 // kind is a kind of groups. Calls that only read share their keys' locks and take less time than others.
@@ -82,7 +82,7 @@ func (n *Coordinators) NewGrouper() *Grouper {
 // returns false, and does nothing, if the call is to run by itself.
 func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	k := g.kind(call)
-	if k == ungrouped || size(call) > maxGroupCall || call.Allowance == engine.Probation || !g.n.whole() {
+	if k == ungrouped || size(call) > maxGroupCall || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
 		return false
 	}
 	of := &g.kinds[k]
@@ -221,19 +221,6 @@ func size(call *saga.Call) (n int) {
 		}
 	}
 	return n
-}
-
-// whole tells whether all nodes are up, as far as is known. While one is down there are no
-// groups, as a call that needs it would fail the others.
-func (n *Coordinators) whole() bool {
-	d := n.env.Where.Load()
-	for i := range d.Members {
-		m := &d.Members[i]
-		if m.State == directory.Down || n.peers != nil && m.Number != d.Self && (n.peers.Suspected(m.Number) || cutOff(n.peers, m.Number)) {
-			return false
-		}
-	}
-	return true
 }
 
 // join adds a copy of the call to a group of this kind.

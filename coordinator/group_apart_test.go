@@ -63,3 +63,24 @@ func TestFencedGroupEnds(t *testing.T) {
 		t.Errorf("said %q", said)
 	}
 }
+
+// TestBatchingWithDeadMember checks that a member that is down excludes only the calls that need one of its shards.
+func TestBatchingWithDeadMember(t *testing.T) {
+	r, _ := newPeerRig(t)
+	l, g := &loop{posted: make(chan func(), 1024)}, r.sagas.NewGrouper()
+	batched := func(shard int) bool {
+		return g.Add(l, 0, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(shard), "2"}))
+	}
+	if !batched(there) {
+		t.Error("a call that needs only available shards is not batched")
+	}
+	if batched(down) {
+		t.Error("a call that needs an unavailable shard is batched")
+	}
+	d := *r.node.Env.Where.Load()
+	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
+	d.Assignments[down] = directory.Assignment{Owner: 2, Epoch: 2}
+	if r.node.Follow(&d); !batched(down) {
+		t.Error("a call is not batched after its shard has failed over")
+	}
+}

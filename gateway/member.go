@@ -119,7 +119,10 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	begins := func() []string { return slices.Concat(initial, g.keeper.lineageSetting(0)) }
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
-		Endpoints:  directory.Endpoints{SlotsPort: g.at.slots.Port, Announced: settings.Announced(g.Server.Config)},
+		Endpoints: directory.Endpoints{
+			SlotsPort: g.at.slots.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
+			Announced: settings.Announced(g.Server.Config),
+		},
 		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),

@@ -84,7 +84,9 @@ type Endpoints struct {
 	// SlotsPort is where clients find a node of a Redis Cluster; 0: its version has no
 	// such port, and is one at ClientPort.
 	SlotsPort int
-	Announced Announced
+	// ConsolePort is the port of the member's console, or 0 if it has none.
+	ConsolePort int
+	Announced   Announced
 }
 
 // Announced is what clients are told in place of a member's own address and ports, as behind Docker or NAT. Zero values

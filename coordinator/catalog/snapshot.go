@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
 		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
-		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind,
+		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
 	}
 	for _, c := range m.Copies {
 		if c != (directory.Copy{}) {

@@ -96,10 +96,12 @@ func (s *State) Directory(slots *directory.Slots, self string, leader uint64, vo
 		Copies: s.Copies(), Level: s.level,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}
+	// A process that has failed over never runs again, so its version must not disable anything for the others.
+	running := s.find(func(m *Member) bool { return m.Incarnation != 0 })
 	for i := range s.members {
 		m := &s.members[i]
 		d.Members[i] = m.Member
-		d.Mixed = d.Mixed || m.Commands != s.members[0].Commands
+		d.Mixed = d.Mixed || m.Incarnation != 0 && m.Commands != running.Commands
 		if m.ID == self {
 			d.Self = m.Number
 		}

@@ -92,11 +92,8 @@ func (w *watcher) isPage(origin string) bool {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for n, t := range w.told {
-		m := w.srv.Env.Where.Load().Member(n)
-		if m == nil || strconv.Itoa(t.node.Console) != u.Port() {
+	for _, m := range w.srv.Env.Where.Load().Members {
+		if m.ConsolePort == 0 || strconv.Itoa(m.ConsolePort) != u.Port() {
 			continue
 		}
 		if m.Host == u.Hostname() || isLocal(m.Host) && isLocal(u.Hostname()) {

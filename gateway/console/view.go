@@ -58,6 +58,7 @@ type node struct {
 	State    string             `json:"state"`
 	Since    int64              `json:"since"`
 	Address  string             `json:"address"` // that clients connect to
+	Console  string             `json:"console"` // The address of its page, or "" if it has none.
 	Leads    bool               `json:"leads"`   // the catalog
 	Votes    bool               `json:"votes"`
 	Witness  bool               `json:"witness"` // it keeps no keys
@@ -69,8 +70,7 @@ type node struct {
 
 // itself is what a node says of itself. It is as old as Age says.
 type itself struct {
-	Age        int64  `json:"age"`     // milliseconds, -1: it has said nothing yet
-	Console    string `json:"console"` // the address of its page, "": not known
+	Age        int64  `json:"age"` // milliseconds, -1: it has said nothing yet
 	Version    string `json:"version"`
 	Started    int64  `json:"started"`
 	Processors int    `json:"processors"`
@@ -137,11 +137,11 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 	machines := map[string]bool{} // whose memory is counted: several nodes may share it
 	for i := range st.Nodes {
 		n := nodeOf(st, &st.Nodes[i])
+		if m := &st.Nodes[i]; m.ConsolePort != 0 {
+			n.Console = w.srv.Ports.ConsoleScheme() + net.JoinHostPort(m.Host, strconv.Itoa(m.ConsolePort))
+		}
 		if t := w.told[n.Number]; t != nil {
 			n.Age = now.Sub(t.at).Milliseconds()
-			if t.node.Console != 0 && st.Nodes[i].Host != "" {
-				n.Console = w.srv.Ports.ConsoleScheme() + net.JoinHostPort(st.Nodes[i].Host, strconv.Itoa(t.node.Console))
-			}
 			n.Version, n.Started, n.Processors = t.node.Version, t.node.Started, t.node.Processors
 			n.Limit = cmp.Or(t.node.Limit, t.node.Machine)
 			if t.node.Limit != 0 || !machines[st.Nodes[i].Host] {

@@ -63,7 +63,7 @@ func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
 	t := time.NewTicker(time.Second / glances)
 	defer t.Stop()
-	before, silent, changed := w.srv.Env.Where.Load(), 0, true
+	before, silent := w.srv.Env.Where.Load(), 0
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -73,11 +73,9 @@ func (w *watcher) run(ctx context.Context) {
 		d, watched, wasSilent := w.srv.Env.Where.Load(), w.count() > 0, silent
 		w.notice(before, d)
 		news := before.Epoch != d.Epoch
-		before, changed = d, changed || news
-		// A page whose node ends goes on with another one, which must know by then where all pages are.
-		if n%glances == 0 && (watched || changed) {
+		before = d
+		if n%glances == 0 && watched {
 			w.askAll(time.Now())
-			changed = false
 		}
 		if watched {
 			if silent = len(w.cutOff()); n%glances == 1 || news || silent != wasSilent {

@@ -164,7 +164,8 @@ type NodeStatus struct {
 	Since       int64            `json:"since"`
 	Host        string           `json:"host"`
 	ClientPort  int              `json:"client_port"`
-	SlotsPort   int              `json:"slots_port"` // of the Redis Cluster; 0: its version has none
+	SlotsPort   int              `json:"slots_port"`   // of the Redis Cluster; 0: its version has none
+	ConsolePort int              `json:"console_port"` // 0 if it has no console.
 	GossipPort  int              `json:"gossip_port"`
 	ActorPort   int              `json:"actor_port"`
 	StreamPort  int              `json:"stream_port"`
@@ -281,7 +282,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
 			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.SlotsPort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
-			StreamPort: m.StreamPort, Incarnation: m.Incarnation,
+			StreamPort: m.StreamPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
 		}
 		st.Nodes[i].CopiedBy, st.Nodes[i].FilledAt = copiesOf(d, m)

@@ -2767,6 +2767,8 @@ type CatalogMember struct {
 	// Where it is a node of a Redis Cluster; 0 of members that knew no such port.
 	SlotsPort uint32            `protobuf:"varint,17,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
 	Announced *CatalogAnnounced `protobuf:"bytes,55,opt,name=announced,proto3" json:"announced,omitempty"`
+	// The port of its console, or 0 if it has none.
+	ConsolePort uint32 `protobuf:"varint,26,opt,name=console_port,json=consolePort,proto3" json:"console_port,omitempty"`
 	// The catalog's number for its process.
 	Process uint32 `protobuf:"varint,18,opt,name=process,proto3" json:"process,omitempty"`
 	// The numbers of the commands that it knows, a bit each.
@@ -2945,6 +2947,13 @@ func (x *CatalogMember) GetAnnounced() *CatalogAnnounced {
 		return x.Announced
 	}
 	return nil
+}
+
+func (x *CatalogMember) GetConsolePort() uint32 {
+	if x != nil {
+		return x.ConsolePort
+	}
+	return 0
 }
 
 func (x *CatalogMember) GetProcess() uint32 {
@@ -3851,7 +3860,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
 	"\fCatalogOwner\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\x8b\x06\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xae\x06\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -3876,7 +3885,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06turned\x18\x10 \x01(\x04R\x06turned\x12\x1d\n" +
 	"\n" +
 	"slots_port\x18\x11 \x01(\rR\tslotsPort\x129\n" +
-	"\tannounced\x187 \x01(\v2\x1b.troupe.v1.CatalogAnnouncedR\tannounced\x12\x18\n" +
+	"\tannounced\x187 \x01(\v2\x1b.troupe.v1.CatalogAnnouncedR\tannounced\x12!\n" +
+	"\fconsole_port\x18\x1a \x01(\rR\vconsolePort\x12\x18\n" +
 	"\aprocess\x18\x12 \x01(\rR\aprocess\x12\x1a\n" +
 	"\bcommands\x18\x13 \x01(\fR\bcommands\x12\x12\n" +
 	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12\x14\n" +

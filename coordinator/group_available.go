@@ -1,0 +1,70 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// maxKeptKeyPositions bounds the scratch space that a shardAvailability keeps between calls.
+const maxKeptKeyPositions = 1024
+
+// shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by
+// itself, because it would delay or fail the other calls of the batch. It belongs to one event loop.
+type shardAvailability struct {
+	dir       *directory.Directory
+	primaries []*directory.Member // The other members that have shards in dir.
+	keys      []command.KeyPos
+}
+
+// allows reports whether all shards that a call needs are available, as far as this node knows.
+func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
+	if d := n.env.Where.Load(); d != a.dir {
+		a.follow(d)
+	}
+	if !slices.ContainsFunc(a.primaries, n.unavailable) {
+		return true
+	}
+	if len(call.Queue) == 0 {
+		return a.allowsCommand(n, call.Cmd, call.Args)
+	}
+	for _, q := range call.Queue {
+		if !a.allowsCommand(n, q.Cmd, q.Args) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(n, w.Key) })
+}
+
+func (a *shardAvailability) follow(d *directory.Directory) {
+	a.dir, a.primaries = d, a.primaries[:0]
+	for i := range d.Members {
+		m := &d.Members[i]
+		isPrimary := func(s directory.Assignment) bool { return s.Owner == m.Number }
+		if m.Number != d.Self && slices.ContainsFunc(d.Assignments, isPrimary) {
+			a.primaries = append(a.primaries, m)
+		}
+	}
+}
+
+// allowsCommand assumes that a command without keys needs every shard.
+func (a *shardAvailability) allowsCommand(n *Coordinators, cmd *command.Info, args [][]byte) bool {
+	keys, err := command.Keys(cmd, args, a.keys[:0])
+	if cap(keys) <= maxKeptKeyPositions {
+		a.keys = keys
+	}
+	return err == nil && len(keys) > 0 &&
+		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !a.allowsKey(n, args[k.Pos]) })
+}
+
+func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
+	primary := a.dir.Member(a.dir.Assignments[n.env.ShardOf(key)].Owner)
+	return primary != nil && (primary.Number == a.dir.Self || !n.unavailable(primary))
+}
+
+// unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
+func (n *Coordinators) unavailable(m *directory.Member) bool {
+	return m.State == directory.Down || n.peers != nil && (n.peers.Suspected(m.Number) || cutOff(n.peers, m.Number))
+}

@@ -1,0 +1,38 @@
+package gateway_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/gateway"
+)
+
+// TestConsoleAddressesAreInTheCatalog checks that a node knows the consoles of the others without polling them.
+func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
+	configs := founders(t, 2)
+	ports, err := freeport.Find(len(configs))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range configs {
+		configs[i].Console = gateway.ConsoleConfig{Port: ports[i], Given: true}
+	}
+	nodes, clients := together(t, configs)
+	for _, g := range nodes {
+		t.Cleanup(g.Stop)
+	}
+	for i, c := range clients {
+		eventually(t, "both nodes", func() bool { return len(nodes[i].Node.Env.Where.Load().Members) == 2 })
+		for _, n := range status(t, c).Nodes {
+			if want := ports[n.Name[1]-'1']; n.ConsolePort != want {
+				t.Errorf("the console of %s is at port %d, want %d", n.Name, n.ConsolePort, want)
+			}
+		}
+	}
+	origin, other := "http://"+gateway.PageOf(nodes[0]).String(), "http://"+gateway.PageOf(nodes[1]).String()
+	code, text := fetch(t, "POST", other+"/run", `{"line":"PING"}`, "Origin", origin, "Sec-Fetch-Site", "same-site")
+	if code != http.StatusOK {
+		t.Errorf("the page of one node cannot continue on the other: %d %s", code, text)
+	}
+}
