@@ -130,6 +130,9 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 		if err := e.EndImport(time.Now().UnixMilli()); err != nil {
 			panic("coordinator: a complete import does not end: " + err.Error())
 		}
+	case a.FromStaleReplica():
+		n.System.Logger().Error("the stale replica does not have this shard, so it restarts empty", "shard", h.Index)
+		fallthrough
 	case !goesOn && (a.Brought == 0 || a.first):
 		e.AbortImport()
 		e.EndExport(false)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -31,13 +32,22 @@ func takeOver(g *Gateway, of directory.Process) *coordinator.Remains {
 		}
 		return nil
 	}
+	stale := slices.ContainsFunc(g.Node.Env.Where.Load().Assignments, func(a directory.Assignment) bool {
+		return a.Taken == of && a.FromStaleReplica()
+	})
+	if stale {
+		// The other participants have decided these transactions without this replica, and may have forgotten them.
+		found.Prepared, found.Outcomes = nil, nil
+	}
 	all, err := coordinator.NewRemains(of, found)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and does not know what was promised for them: they stay closed", "error", err)
 		found.Close()
 		return nil
 	}
-	all.Revive(g.sagas)
+	if !stale {
+		all.Revive(g.sagas)
+	}
 	return all
 }
 

@@ -77,6 +77,9 @@ type Member struct {
 	// Copies are those of the log of its present process that are in sync: each has all that was ever called safe, but
 	// for Bare shards. Behind the last there are zero values.
 	Copies [MaxCopies - 1]Copy
+	// Stale lists the replicas that have left Copies and still have data, the most recent first, followed by zero
+	// values. They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
+	Stale [MaxCopies - 1]Copy
 }
 
 // Endpoints is where clients find a member, besides its Host and ClientPort.
@@ -102,6 +105,11 @@ func (m *Member) Takes() bool { return m.State == Up && !m.Witness }
 // Copied tells whether the process of another member has a copy of m's log that is in sync.
 func (m *Member) Copied(by *Member) bool {
 	return by.Process != 0 && slices.Contains(m.Copies[:], Copy{by.Number, by.Process})
+}
+
+// HasStaleReplica reports whether the process of another member is one of m's stale replicas.
+func (m *Member) HasStaleReplica(by *Member) bool {
+	return by.Process != 0 && slices.Contains(m.Stale[:], Copy{by.Number, by.Process})
 }
 
 // Standing is what the catalog says of a member, and since when.
@@ -145,6 +153,8 @@ type Assignment struct {
 	// LostAt is when the shard last lost its data, as its owner's process ended, in Unix
 	// milliseconds; 0: never. LostKeys is about how many keys it had.
 	LostAt, LostKeys int64
+	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
+	StaleEpoch uint64
 	// Taken is the process whose log the owner's process has a copy of, which has the shard's data; 0: it has the data in
 	// another way. Since and Brought are then those of the process that was taken over.
 	Taken Process
@@ -162,6 +172,10 @@ type Assignment struct {
 // HandedOver tells whether the owner has the shard from another one that has stopped to serve it, and whose log it had a copy
 // of. Taken is that one's process then, which may run.
 func (a *Assignment) HandedOver() bool { return a.Taken != 0 && a.Since == a.Epoch }
+
+// FromStaleReplica reports whether the primary was a stale replica until this epoch. Such a replica may lack the
+// shard entirely.
+func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
 // In tells whether the shard is in the copy of its owner's log that a process has.
 func (a *Assignment) In(copy Process) bool { return !a.Bare || slices.Contains(a.Holders[:], copy) }
@@ -208,6 +222,8 @@ type Directory struct {
 	Level uint32
 	// Takeovers are the last ones, the latest last.
 	Takeovers []Takeover
+	// Losses are the losses of data that no operator has acknowledged, oldest first.
+	Losses []Loss
 	// Leader is the member that leads the catalog's group, 0: not known.
 	Leader Number
 	// Voters are the members that vote in the catalog's group.

@@ -28,7 +28,8 @@ func clusterCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	node.addFlags(cmd.PersistentFlags())
-	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node))
+	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node),
+		acknowledgeLossCommand(node))
 	return cmd
 }
 
@@ -129,7 +130,7 @@ func forgetCommand(node *remote) *cobra.Command {
 		Use:   "forget NODE",
 		Short: "Remove a node that is down, and give up the data that only it had",
 		Long: "Removes a node that is down. The shards that it had open on the others: from a copy on one of their disks, else\n" +
-			"empty. Then it says how many keys are lost and asks before that.\nA node that is up is not forgotten but drained.",
+			"from a stale replica, else empty. Then it says how many keys are lost and asks before that.\nA node that is up is not forgotten but drained.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
@@ -153,6 +154,13 @@ func forget(c *cobra.Command, node *remote, word string, sure *confirmation) err
 	given := "It had no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
 		given = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
+	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
+		warning := "Node %s is down, and only a stale replica on %s is left. If it is forgotten, its latest writes are lost for good."
+		if err := sure.ask(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
+			return err
+		}
+		words = append(words, "YES")
+		given = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
 		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
 		if n.OnDisk {

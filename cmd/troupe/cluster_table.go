@@ -261,7 +261,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	}
 	switch {
 	case s.LostAt != 0 && s.LostKeys == 0:
-		state += ", emptied " + ago(s.LostAt, now)
+		state += ", lost data " + ago(s.LostAt, now)
 	case s.LostAt != 0:
 		state += fmt.Sprintf(", lost about %s keys %s", count(s.LostKeys), ago(s.LostAt, now))
 	}

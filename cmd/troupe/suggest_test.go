@@ -165,7 +165,7 @@ func awaitOutput(t *testing.T, line, want string) {
 
 // notApplicable matches the answers with which the cluster declines a valid command because of its current state.
 var notApplicable = regexp.MustCompile(`only when it is down|nothing to recover|follows no source|takes no shards|` +
-	`fewer copies|is moving|cluster has keys|No import is under way`)
+	`fewer copies|is moving|cluster has keys|No import is under way|no loss of data`)
 
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
@@ -243,4 +243,4 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 }
 
 // cureArguments are the arguments that findings append to their cures at run time.
-var cureArguments = map[string]string{"TROUPE FORGET ": "NODE", "CONFIG SET maxclients ": "500"}
+var cureArguments = map[string]string{"TROUPE FORGET ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}

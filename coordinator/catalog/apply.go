@@ -102,6 +102,8 @@ func (s *State) change(e *Entry) Result {
 		return setMark(s, c.Mark)
 	case *troupev1.CatalogEntry_Rewind:
 		return rewind(s, c.Rewind)
+	case *troupev1.CatalogEntry_AcknowledgeLoss:
+		return s.acknowledgeLoss(c.AcknowledgeLoss)
 	}
 	return refuse(Malformed)
 }

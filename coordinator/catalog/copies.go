@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -70,6 +71,7 @@ func NewCovered(m *Member, shards []directory.Kept) *Entry {
 func NewTakeOver(m, heir *Member, ended bool, keys []Keys, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_TakeOver{TakeOver: &troupev1.CatalogTakeOver{
 		Dead: m.process().encode(), Heir: heir.process().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
+		Stale: m.HasStaleReplica(&heir.Member),
 	}}}
 }
 
@@ -135,7 +137,8 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 		s.shards[i].Bare = s.shards[i].Bare && free > 0 // else this is the only copy
 	}
 	owner.Copies[free] = directory.Copy{Member: by.Number, Process: by.Process}
-	owner.copied = s.applied
+	owner.copied, owner.Stale = s.applied, without(owner.Stale, by.Number)
+	s.releaseStale(owner)
 	hold(s, owner, by.Process, has)
 	return changed()
 }
@@ -166,7 +169,17 @@ func (s *State) copyDrop(e *troupev1.CatalogCopyDrop) Result {
 		return refuse(RewindFirst)
 	}
 	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
+		wasInSync := owner.Copied(&by.Member)
+		keptStale := owner.Stale
 		owner.dropCopies(by.Number)
+		switch {
+		case !e.GetRetained():
+		case wasInSync:
+			owner.addStale(directory.Copy{Member: by.Number, Process: by.Process})
+		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
+			owner.Stale = keptStale
+		}
+		s.releaseStale(owner)
 	}
 	owner.copied, owner.StoredAt = s.applied, 0
 	return changed()
@@ -185,9 +198,7 @@ func (m *Member) dropCopies(by directory.Number) {
 	if m.StoredAt == by {
 		m.StoredAt = 0
 	}
-	left := slices.DeleteFunc(slices.Clone(m.Copies[:]), func(c directory.Copy) bool { return c.Member == by || c.Member == 0 })
-	m.Copies = [len(m.Copies)]directory.Copy{}
-	copy(m.Copies[:], left)
+	m.Copies, m.Stale = without(m.Copies, by), without(m.Stale, by)
 }
 
 // covered notes that shards are in all copies of their owner's log.
@@ -215,14 +226,17 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		return refuse(refused)
 	}
 	heir, refused := s.is(e.GetHeir())
-	switch {
-	case refused != Accepted:
+	if refused != Accepted {
 		return refuse(refused)
+	}
+	stale := !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number
+	switch {
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case heir.State == directory.Down || ends(s, heir) || !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number:
+	case heir.State == directory.Down || ends(s, heir) || stale && !(e.GetStale() && dead.HasStaleReplica(&heir.Member)):
 		return refuse(UnfitTarget)
 	}
+	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: dead.Name}
 	s.count(dead.Number, e.GetKeys())
 	if owned := s.Owned(dead.Number); owned > 0 {
 		s.tookOver(directory.Takeover{From: dead.Number, To: heir.Number, At: e.GetAt(), Silent: e.GetSilent(), Shards: owned})
@@ -239,14 +253,24 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 			p.Lender = 0
 		}
 		p.Epoch++
-		if p.Taken = dead.Process; p.In(heir.Process) {
+		switch p.Taken = dead.Process; {
+		case stale:
+			p.Holders, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
+			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
+		case p.In(heir.Process):
 			p.Holders = shared(s, p, dead, heir)
-		} else {
-			p.empty(e.GetAt())
+		default:
+			p.empty(&loss)
 		}
 		p.Bare = true // also if it is empty, which copies of the heir's log do not know yet
 	}
-	s.inherit(dead, heir.Number)
+	s.recordLoss(loss)
+	if stale {
+		// A stale replica must not answer for the primary's transactions, because it would deny votes that it has missed.
+		s.dropFormer(dead.Number)
+	} else {
+		s.inherit(dead, heir.Number)
+	}
 	s.end(dead)
 	dead.Process, dead.Incarnation = s.nextProcess(), 0
 	dead.enter(true, e.GetAt(), s.epoch+1)
@@ -281,13 +305,15 @@ func (s *State) Before(e *Entry, v View) *Entry {
 	heir := s.heirFirst(m, join, v.fit(s, m))
 	if forget != nil {
 		heir = lastHeir(s, m, v.fresh)
+	} else if heir == nil {
+		heir = s.staleHeirFirst(m, join, v.fresh)
 	}
 	switch {
 	case heir != nil:
 		return v.takeOver(s, m, heir, ended)
 	case torn(s, m, join) && allDown(s):
 		return newRewind(s)
-	case ended && m.State != directory.Down && s.heirFirst(m, join, nil) != nil:
+	case ended && m.State != directory.Down && cmp.Or(s.heirFirst(m, join, nil), s.staleHeirFirst(m, join, nil)) != nil:
 		// If all processes have ended, each member would wait for the process that another one had.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
@@ -301,7 +327,7 @@ func (s *State) end(m *Member) {
 		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
 	}
 	m.Copies, m.copied = [len(m.Copies)]directory.Copy{}, s.applied
-	m.StoredAt, m.Rewind = 0, 0
+	m.StoredAt, m.Rewind, m.Stale = 0, 0, replicaSet{}
 	s.dropCopies(m.Number)
 }
 

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -100,11 +101,12 @@ func listed(s *State) []directory.Member {
 	return members
 }
 
-// lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too.
+// lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too, and after
+// that a stale replica.
 func lastHeir(s *State, m *Member, fit func(*Member) bool) *Member {
 	heir := stayingHeir(s, m, fit)
 	if by := s.ByNumber(m.StoredAt); heir == nil && by != nil && by.State != directory.Down {
 		return by
 	}
-	return heir
+	return cmp.Or(heir, s.staleHeir(m, nil))
 }

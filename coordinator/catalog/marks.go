@@ -142,10 +142,13 @@ func rewind(s *State, e *troupev1.CatalogRewind) Result {
 
 func goBack(s *State) {
 	last := LastMark(s)
+	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
 		m.Rewind = cmp.Or(m.Rewind, last.Of(m.Process).Position) // one that is still away since the last time is not in the mark
+		loss.At = max(loss.At, m.Since)
 	}
+	s.recordLoss(loss)
 	s.mark = Mark{Number: last.Number + 1}
 }
 

@@ -114,7 +114,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 			return refuse(StaleIncarnation) // a process does not lose its log
 		}
 		now.Standing, now.Leaving, now.turned, now.Process, now.Copies = m.Standing, m.Leaving, m.turned, m.Process, m.Copies
-		if now.Member == m.Member {
+		if now.Stale = m.Stale; now.Member == m.Member {
 			return Result{Number: m.Number}
 		}
 		*m = now
@@ -136,7 +136,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if m.State != directory.Down && e.GetEnded() != m.Incarnation {
 		return refuse(MayServe)
 	}
-	if first != nil {
+	if first != nil || s.staleHeirFirst(m, e, nil) != nil {
 		return refuse(HeirFirst)
 	}
 	if m.Rewind != 0 && m.Disk == now.Disk && e.GetRewound() != m.Rewind {
@@ -147,6 +147,9 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	}
 	if now.Witness {
 		keepLent(s, m.Number)
+	}
+	if m.Rewind == 0 && m.Disk == now.Disk && torn(s, m, e) { // A rewind has recorded its own loss.
+		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: now.Since, Node: m.Name, Shards: s.Owned(m.Number)})
 	}
 	s.count(m.Number, e.GetKeys())
 	s.lose(m.Number, e, now.Since)
@@ -185,6 +188,7 @@ func isIn(shards []shard, kept []*troupev1.CatalogKept) map[int]bool {
 // what it joins with, and moves from and to it end. e is nil if it does not come back.
 func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 	has := isIn(s.shards, e.GetKept())
+	loss := directory.Loss{Kind: directory.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
 		if p.To == n || p.Owner == n {
@@ -194,21 +198,26 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 			continue
 		}
 		again := !has[i] && unopened(s, e, p)
+		if again && p.FromStaleReplica() {
+			p.StaleEpoch++
+		}
 		if p.Epoch++; again { // its next process takes the shard over, from the copy on its disk
 			p.Bare = true
 			continue
 		}
 		if p.Taken, p.Bare = 0, false; !has[i] {
-			p.empty(at)
+			p.empty(&loss)
 		}
 	}
+	s.recordLoss(loss)
 }
 
-// empty makes a shard begin anew under its epoch.
-func (p *shard) empty(at int64) {
+// empty makes a shard begin anew under its epoch, and adds it to a loss.
+func (p *shard) empty(loss *directory.Loss) {
+	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
 	p.Since, p.Brought, p.Taken, p.Bare, p.Lender = p.Epoch, 0, 0, false, 0
 	p.Holders = holders{}
-	p.lose(at)
+	p.lose(loss.At)
 }
 
 // lose records the loss of a shard's data. A loss of no keys does not replace an earlier one of some, as a

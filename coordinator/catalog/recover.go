@@ -39,6 +39,9 @@ func Rebuild(found *Entry, origin string, recoveries int, kept []directory.Kept)
 		p.Since, p.Epoch, p.Brought = max(k.Epoch, 1), max(k.Epoch, 1)+1, k.Move
 		next.applied = max(next.applied, k.Move)
 	}
+	next.recordLoss(directory.Loss{
+		Kind: directory.LossEmptied, At: found.GetBootstrap().GetAt(), Shards: len(next.shards) - len(kept),
+	})
 	return next, next.check()
 }
 

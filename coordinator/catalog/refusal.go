@@ -46,6 +46,7 @@ const (
 	RewindFirst
 	OthersUnheard
 	HandedFirst
+	UnknownLoss
 )
 
 var refusals = [...]string{
@@ -88,6 +89,7 @@ var refusals = [...]string{
 	RewindFirst:      "the cluster has lost its power, and the member's log must be cut off at the last mark",
 	OthersUnheard:    "it is not known yet whether the other members have lost their power too",
 	HandedFirst:      "shards were handed over to the member's last process: it must look for them on its disk",
+	UnknownLoss:      "no loss of data has this ID",
 }
 
 func (r Refusal) Error() string {

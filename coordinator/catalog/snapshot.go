@@ -18,6 +18,7 @@ func (s *State) Snapshot() []byte {
 		Origin: []byte(s.origin), Recoveries: s.recoveries, Level: s.level,
 	}
 	s.processes.encode(e)
+	s.encodeLosses(e)
 	for i := range s.members {
 		e.Members = append(e.Members, s.members[i].encode())
 	}
@@ -26,6 +27,7 @@ func (s *State) Snapshot() []byte {
 			Owner: uint32(p.Owner), Epoch: p.Epoch, To: uint32(p.To), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.Since, Brought: p.Brought,
 			Taken: uint32(p.Taken), Bare: p.Bare, Home: uint32(p.Lender), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
+			StaleEpoch: p.StaleEpoch,
 		})
 	}
 	for _, v := range s.settings {
@@ -48,9 +50,14 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
 	}
-	for _, c := range m.Copies {
+	e.Copies, e.Stale = encodeReplicas(m.Copies), encodeReplicas(m.Stale)
+	return e
+}
+
+func encodeReplicas(set replicaSet) (e []*troupev1.CatalogCopy) {
+	for _, c := range set {
 		if c != (directory.Copy{}) {
-			e.Copies = append(e.Copies, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.Process)})
+			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.Process)})
 		}
 	}
 	return e
@@ -75,6 +82,9 @@ func (s *State) Restore(data []byte) error {
 	if !n.processes.restore(e) {
 		return errors.New("restore catalog: the processes make no sense")
 	}
+	if !n.restoreLosses(e) {
+		return errors.New("restore catalog: invalid losses of data")
+	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
 		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxProcess {
@@ -84,7 +94,7 @@ func (s *State) Restore(data []byte) error {
 		m.enter(v.GetDown(), v.GetSince(), 0)
 		m.turned, m.Process, m.copied = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
 		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
-		if !m.restoreCopies(v.GetCopies()) {
+		if !restoreReplicas(&m.Copies, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
 		n.members = append(n.members, m)
@@ -107,15 +117,15 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-func (m *Member) restoreCopies(copies []*troupev1.CatalogCopy) bool {
-	if len(copies) > len(m.Copies) {
+func restoreReplicas(set *replicaSet, copies []*troupev1.CatalogCopy) bool {
+	if len(copies) > len(set) {
 		return false
 	}
 	for i, c := range copies {
 		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxProcess {
 			return false
 		}
-		m.Copies[i] = directory.Copy{Member: directory.Number(c.GetMember()), Process: directory.Process(c.GetProcess())}
+		set[i] = directory.Copy{Member: directory.Number(c.GetMember()), Process: directory.Process(c.GetProcess())}
 	}
 	return true
 }
@@ -130,6 +140,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 			Owner: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
 			Taken: directory.Process(v.GetTaken()), Bare: v.GetBare(), Lender: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
+			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}
 	return nil

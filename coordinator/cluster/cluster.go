@@ -22,7 +22,6 @@ type Cluster struct {
 	o           Options
 	id          identity
 	incarnation uint64
-	started     time.Time
 	folder      *folder
 	had         []catalog.Keys // what the last process had, as far as this node knows
 	before      before
@@ -66,7 +65,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{
-		o: o, started: time.Now(), incarnation: uint64(time.Now().UnixNano()),
+		o: o, incarnation: uint64(time.Now().UnixNano()),
 		beats: make(chan beat, maxBeats), join: make(chan struct{}, 1), firstLease: make(chan struct{}),
 		reports: newReports(), beating: time.NewTicker(heartbeatEvery),
 	}

@@ -25,10 +25,12 @@ func (c *Cluster) AddCopy(ctx context.Context, at directory.Copy, has []director
 
 // DropCopy says that a copy may lack something from now on. Only when it returns nil is that certain not to be promoted.
 // alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
-// over from.
-func (c *Cluster) DropCopy(ctx context.Context, at directory.Copy, alone bool) error {
+// over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
+func (c *Cluster) DropCopy(ctx context.Context, at directory.Copy, alone, retained bool) error {
 	err := agree(ctx, c, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
-		return catalog.NewCopyDrop(me, by, alone)
+		e := catalog.NewCopyDrop(me, by, alone)
+		e.GetCopyDrop().Retained = retained
+		return e
 	})
 	if errors.Is(err, errCopyOver) {
 		return nil
@@ -60,7 +62,7 @@ func HandOver(ctx context.Context, c *Cluster, to directory.Copy, shards []direc
 		return nil
 	}
 	for ctx.Err() == nil && c.ctx.Err() == nil { // a late entry must have no effect, and an earlier one may have had one
-		if c.DropCopy(ctx, to, false) == nil && c.raft().ReadIndex(ctx) == nil {
+		if c.DropCopy(ctx, to, false, true) == nil && c.raft().ReadIndex(ctx) == nil {
 			follow(c.epoch())
 			break
 		}

@@ -59,7 +59,7 @@ func TestTakeOver(t *testing.T) {
 	if err := lost.AddCopy(within(t), heir.process(), nil); err != nil {
 		t.Error("once more:", err)
 	}
-	if err := lost.DropCopy(within(t), other.process(), false); err != nil {
+	if err := lost.DropCopy(within(t), other.process(), false, false); err != nil {
 		t.Fatal(err)
 	}
 	if err := lost.AddCopy(within(t), other.process(), lost.has()[1:]); !errors.Is(err, catalog.ShardMissing) {
@@ -84,7 +84,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.cut(lost, false)
 	g.wait("the news at the node that was away", lost.isDeposed)
-	if err := lost.DropCopy(within(t), heir.process(), false); !errors.Is(err, errProcessOver) {
+	if err := lost.DropCopy(within(t), heir.process(), false, false); !errors.Is(err, errProcessOver) {
 		t.Error("a process that is over drops a copy:", err)
 	}
 	o := g.again(lost, false)
@@ -128,7 +128,7 @@ func TestAloneIsTakenOver(t *testing.T) {
 	number, refused := n.Directory().Self, false
 	g.wait("the takeover", func() bool {
 		// On a slow machine the leader may have changed, or not have heard the others: then it has another opinion.
-		switch err := n.DropCopy(within(t), by.process(), true); {
+		switch err := n.DropCopy(within(t), by.process(), true, false); {
 		case errors.Is(err, catalog.CopyNeeded):
 			refused = true
 		case err == nil || errors.Is(err, errProcessOver):

@@ -63,8 +63,14 @@ func (c *Cluster) applied(epoch uint64) {
 }
 
 func (f *follower) run() {
+	reminder := time.NewTicker(lossReminderInterval)
+	defer reminder.Stop()
 	for {
 		select {
+		case <-reminder.C:
+			if f.last != nil {
+				f.c.logLosses(nil, f.last.Losses)
+			}
 		case <-f.c.ctx.Done():
 			return
 		case <-f.c.store.changed:
@@ -208,7 +214,11 @@ func (f *follower) tell(d *directory.Directory) {
 	}
 	f.tellMembers(d)
 	f.tellTaken(d)
-	f.tellLost(d)
+	var known []directory.Loss
+	if f.last != nil {
+		known = f.last.Losses
+	}
+	f.c.logLosses(known, d.Losses)
 }
 
 // tellTaken logs the takeovers since the last directory.
@@ -249,34 +259,6 @@ func (f *follower) tellMembers(d *directory.Directory) {
 	for i := range d.Members {
 		if m := &d.Members[i]; !same(f.last, m) {
 			log.Info("a node has joined the cluster", "node", m.Name)
-		}
-	}
-}
-
-// tellLost logs losses of data since the last directory, and at first those with the last process of this node.
-func (f *follower) tellLost(d *directory.Directory) {
-	since := f.c.started.UnixMilli()
-	lost := map[directory.Number]struct {
-		shards int
-		keys   int64
-		at     int64
-	}{}
-	for i, p := range d.Assignments {
-		isNew := p.LostAt >= since && p.Owner == d.Self
-		if f.last != nil {
-			isNew = p.LostAt != f.last.Assignments[i].LostAt
-		}
-		if isNew && p.LostKeys > 0 {
-			l := lost[p.Owner]
-			l.shards, l.keys, l.at = l.shards+1, l.keys+p.LostKeys, max(l.at, p.LostAt)
-			lost[p.Owner] = l
-		}
-	}
-	for i := range d.Members {
-		m := &d.Members[i]
-		if l := lost[m.Number]; l.shards > 0 {
-			f.c.o.Logger.Warn("data was lost with the process that held it: these shards begin empty", "node", m.Name,
-				"shards", l.shards, "keys", l.keys, "at", time.UnixMilli(l.at).Format(time.RFC3339))
 		}
 	}
 }

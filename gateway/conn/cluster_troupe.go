@@ -23,6 +23,7 @@ import (
 // troupeCommands are what `troupe cluster` says to a node.
 var troupeCommands = []session.Command{
 	{Row: &troupeRow},
+	{Row: &troupeAcknowledgeLossRow, Run: troupeAcknowledgeLoss},
 	{Row: &troupeDrainRow, Run: troupeDrain},
 	{Row: &troupeFiguresRow, Run: troupeFigures, Here: troupeFiguresHere},
 	{Row: &troupeForgetRow, Run: troupeForget},
@@ -45,6 +46,7 @@ var troupeRow = command.Row{
 	Arity:      -2,
 	Route:      command.RouteLocal,
 	Subs: []*command.Row{
+		&troupeAcknowledgeLossRow,
 		&troupeDrainRow,
 		&troupeFiguresRow,
 		&troupeForgetRow,
@@ -161,6 +163,8 @@ var troupeStatusRow = command.Row{
 }
 
 var troupeHelpLines = []string{
+	"ACKNOWLEDGE-LOSS <id>",
+	"    Ends the reporting of the loss of data with this ID, and of all earlier ones. STATUS lists them.",
 	"DRAIN <node>",
 	"    Makes a node hand its shards over to the others. It can be stopped then.",
 	"FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
@@ -306,6 +310,10 @@ func forgetNode(s *session.Session, r *session.LocalCall, m *directory.Member, y
 
 // unconfirmed says what is lost with a node, to a client that may not know.
 func unconfirmed(n *session.NodeStatus) reply.Error {
+	if n.StaleAt != 0 {
+		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so its latest writes are lost for good if it "+
+			"is forgotten: say TROUPE FORGET %[1]s YES if that is meant", n.Name))
+	}
 	has := "had"
 	if n.OnDisk {
 		has = "has on its disk"

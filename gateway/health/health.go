@@ -22,7 +22,7 @@ const (
 	Fresh    Level = "open"     // all is well, and nobody has used it yet
 	Silenced Level = "silenced" // it would be Warn, but somebody knows of it
 	Warn     Level = "warn"     // all are answered, but something needs a person, or is less safe
-	Bad      Level = "bad"      // some clients are not answered right now
+	Bad      Level = "bad"      // some clients are not answered right now, or data was lost
 )
 
 var order = map[Level]int{Silenced: -1, Well: 0, Fresh: 0, Warn: 1, Bad: 2}
@@ -121,7 +121,7 @@ func JoinCommand(st *session.ClusterStatus, options ...string) string {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, wayCut, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -186,6 +186,10 @@ func unserved(c *Cluster) *Finding {
 		case n.OnDisk:
 			since += " Start it again: its keys are on its disk, and come back with it."
 			since += f.suggestForget("Give its keys up", n)
+		case st.Node(n.StaleAt) != nil:
+			since += " " + Called(st.Node(n.StaleAt)) + " has a stale replica, which lacks the latest writes. " +
+				"It takes over when " + Called(n) + " is restarted or forgotten."
+			since += f.suggestForget("Go on with the stale replica", n)
 		default:
 			since += " Its keys were only there."
 			since += f.suggestForget("Go on without them", n)

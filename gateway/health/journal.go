@@ -71,6 +71,11 @@ func (j *Journal) Look(d *directory.Directory, now int64) []Event {
 			j.add(Event{At: now, Say: tookOver(d, before, &t)})
 		}
 	}
+	for _, loss := range d.Losses {
+		if !slices.Contains(before.Losses, loss) {
+			j.add(Event{At: now, Say: "Data was lost: " + DescribeLoss(session.LossStatusOf(loss)), Short: "data lost"})
+		}
+	}
 	j.moves(before, d, now)
 	if before.Copies != d.Copies {
 		j.add(Event{At: now, Say: fmt.Sprintf("Each key is to be on %d nodes", d.Copies)})

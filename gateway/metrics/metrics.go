@@ -175,6 +175,7 @@ func (c *collector) cluster(s sink) {
 	}
 	s.put(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
 	s.put(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
+	s.put(gauge, "troupe_unacknowledged_data_losses", "Losses of data that no operator has acknowledged", float64(len(d.Losses)))
 	s.put(counter, "troupe_failovers_total", "Times that a node has taken over another one's keys, of the latest", float64(len(d.Takeovers)))
 }
 

@@ -124,6 +124,13 @@ func (d *Epoll) Workers() []any {
 	return workers
 }
 
+func (d *Epoll) postFuncs() (all []PostFunc) {
+	for _, l := range d.loops {
+		all = append(all, l.post)
+	}
+	return all
+}
+
 // takeOver returns a descriptor of the socket that does not block.
 func takeOver(sock any) (fd int, err error) {
 	s, ok := sock.(syscall.Conn)

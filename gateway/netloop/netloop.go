@@ -259,3 +259,15 @@ func (c *Conn) left(queued int) {
 		c.unsent.Store(n)
 	}
 }
+
+// PostFunc makes an event loop run f. It never blocks, and returns false if the loop has ended.
+type PostFunc func(f func()) bool
+
+// Loops returns a PostFunc for each event loop of a driver. It returns none for the portable driver, in which every
+// connection has its own goroutine.
+func Loops(d Driver) []PostFunc {
+	if shared, ok := d.(interface{ postFuncs() []PostFunc }); ok {
+		return shared.postFuncs()
+	}
+	return nil
+}

@@ -217,7 +217,7 @@ func (o *partner) leave(ctx context.Context, l *link, why error) {
 		o.p.o.Logger.Warn("a partner has no copy of this node's shards any more", "partner", o.member.Name, "reason", why)
 	}
 	for o.p.ctx.Err() == nil {
-		err := o.p.o.Catalog.DropCopy(o.p.ctx, o.at, o.p.o.Alone())
+		err := o.p.o.Catalog.DropCopy(o.p.ctx, o.at, o.p.o.Alone(), !errors.Is(why, errFull))
 		if err == nil {
 			return
 		}

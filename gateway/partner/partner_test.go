@@ -54,7 +54,7 @@ func (p *pair) AddCopy(_ context.Context, at directory.Copy, has []directory.Kep
 }
 
 // DropCopy implements Catalog.
-func (p *pair) DropCopy(context.Context, directory.Copy, bool) error {
+func (p *pair) DropCopy(context.Context, directory.Copy, bool, bool) error {
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -26,7 +26,7 @@ import (
 // Catalog is what the cluster agrees on about the copies of this node's log. See cluster.Cluster.
 type Catalog interface {
 	AddCopy(ctx context.Context, at directory.Copy, has []directory.Kept) error
-	DropCopy(ctx context.Context, at directory.Copy, alone bool) error
+	DropCopy(ctx context.Context, at directory.Copy, alone, retained bool) error
 	Cover(ctx context.Context, has []directory.Kept) error
 	HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool) error
 }
@@ -111,6 +111,14 @@ func New(o Options) *Partners {
 		p.done.Go(keeper{p}.run)
 	}
 	return p
+}
+
+// Loops returns the event loop that reads the replication links, if it has been started.
+func (p *Partners) Loops() []netloop.PostFunc {
+	if !p.started.Load() {
+		return nil
+	}
+	return netloop.Loops(p.links())
 }
 
 // Stop ends all links, and frees the copies. Nothing that waits for a partner may leave the node after that.
@@ -273,7 +281,7 @@ func (p *Partners) prune(d *directory.Directory) {
 		m := d.Member(c.of.Member)
 		switch {
 		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
-		case m != nil && m.Process == process && (m.Copied(me) || !c.endedFor(keptFor)):
+		case m != nil && m.Process == process && (m.Copied(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:
 			delete(p.ours, process)

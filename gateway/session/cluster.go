@@ -129,7 +129,30 @@ type ClusterStatus struct {
 	Moves   []MoveStatus   `json:"moves"`
 	Planned []PlannedMove  `json:"planned"` // what a rebalance would move beyond Moves
 	Links   []Link         `json:"links"`   // of the node that answers
+	// Losses are the losses of data that no operator has acknowledged, oldest first.
+	Losses []LossStatus `json:"losses"`
 	CopiesStatus
+}
+
+// LossStatus is a directory.Loss.
+type LossStatus struct {
+	ID     uint64 `json:"id"`
+	Kind   string `json:"kind"`
+	At     int64  `json:"at"`
+	Node   string `json:"node"`
+	Shards int    `json:"shards"`
+	Keys   int64  `json:"keys"`
+}
+
+// LossStatusOf converts a loss.
+func LossStatusOf(l directory.Loss) LossStatus {
+	return LossStatus{ID: l.ID, Kind: l.Kind.String(), At: l.At, Node: l.Node, Shards: l.Shards, Keys: l.Keys}
+}
+
+// LossAcknowledger is a Cluster that records losses of data.
+type LossAcknowledger interface {
+	// AcknowledgeLoss ends the reporting of all losses up to and including an ID.
+	AcknowledgeLoss(ctx context.Context, through uint64) error
 }
 
 // CopiesStatus is what a cluster has of copies.
@@ -190,6 +213,8 @@ type Holding struct {
 	FilledUntil int64 `json:"filled_until"`
 	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
 	StoredAt directory.Number `json:"stored_at"`
+	// StaleAt is the node whose stale replica is promoted if this node's data is given up, or 0 if there is none.
+	StaleAt directory.Number `json:"stale_at"`
 }
 
 // ShardStatus is one shard.
@@ -261,6 +286,10 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 	for _, t := range d.Takeovers {
 		st.Takeovers = append(st.Takeovers, TakeoverStatus(t))
 	}
+	st.Losses = make([]LossStatus, len(d.Losses))
+	for i, loss := range d.Losses {
+		st.Losses[i] = LossStatusOf(loss)
+	}
 	owned := map[directory.Number]int{}
 	for i, p := range d.Assignments {
 		first, count := directory.Range(i, d.Shards())
@@ -286,6 +315,11 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
 		}
 		st.Nodes[i].CopiedBy, st.Nodes[i].FilledAt = copiesOf(d, m)
+		for _, c := range slices.Backward(m.Stale[:]) {
+			if by := d.Member(c.Member); by != nil && by.State != directory.Down {
+				st.Nodes[i].StaleAt = by.Number
+			}
+		}
 		bare := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Bare }
 		if by := d.Member(m.StoredAt); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
 			st.Nodes[i].StoredAt = by.Number

@@ -56,6 +56,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Mark
 	//	*CatalogEntry_Rewind
 	//	*CatalogEntry_SettingsSwap
+	//	*CatalogEntry_AcknowledgeLoss
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -348,6 +349,15 @@ func (x *CatalogEntry) GetSettingsSwap() *CatalogSettingsSwap {
 	return nil
 }
 
+func (x *CatalogEntry) GetAcknowledgeLoss() *CatalogAcknowledgeLoss {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_AcknowledgeLoss); ok {
+			return x.AcknowledgeLoss
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -460,6 +470,10 @@ type CatalogEntry_SettingsSwap struct {
 	SettingsSwap *CatalogSettingsSwap `protobuf:"bytes,60,opt,name=settings_swap,json=settingsSwap,proto3,oneof"`
 }
 
+type CatalogEntry_AcknowledgeLoss struct {
+	AcknowledgeLoss *CatalogAcknowledgeLoss `protobuf:"bytes,25,opt,name=acknowledge_loss,json=acknowledgeLoss,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -513,6 +527,8 @@ func (*CatalogEntry_Mark) isCatalogEntry_Change() {}
 func (*CatalogEntry_Rewind) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 
 // CatalogBootstrap founds the cluster: its first member owns all shards.
 type CatalogBootstrap struct {
@@ -2227,7 +2243,9 @@ type CatalogCopyDrop struct {
 	Copy   *CatalogProcess        `protobuf:"bytes,2,opt,name=copy,proto3" json:"copy,omitempty"`
 	Copied uint64                 `protobuf:"varint,3,opt,name=copied,proto3" json:"copied,omitempty"`
 	// The owner reaches no other member, which is for the leader to judge.
-	Alone         bool `protobuf:"varint,4,opt,name=alone,proto3" json:"alone,omitempty"`
+	Alone bool `protobuf:"varint,4,opt,name=alone,proto3" json:"alone,omitempty"`
+	// The replica keeps the data that it has, so it is better than nothing if the primary's data is lost.
+	Retained      bool `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2286,6 +2304,13 @@ func (x *CatalogCopyDrop) GetCopied() uint64 {
 func (x *CatalogCopyDrop) GetAlone() bool {
 	if x != nil {
 		return x.Alone
+	}
+	return false
+}
+
+func (x *CatalogCopyDrop) GetRetained() bool {
+	if x != nil {
+		return x.Retained
 	}
 	return false
 }
@@ -2363,7 +2388,9 @@ type CatalogTakeOver struct {
 	// The dead process has ended for certain: its member need not be down.
 	Ended bool `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// For how long nothing was heard of it, in milliseconds; 0: not known.
-	Silent        int64 `protobuf:"varint,6,opt,name=silent,proto3" json:"silent,omitempty"`
+	Silent int64 `protobuf:"varint,6,opt,name=silent,proto3" json:"silent,omitempty"`
+	// The heir may be a stale replica. Without this, an entry is refused if the heir has left the in-sync set meanwhile.
+	Stale         bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2438,6 +2465,13 @@ func (x *CatalogTakeOver) GetSilent() int64 {
 		return x.Silent
 	}
 	return 0
+}
+
+func (x *CatalogTakeOver) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
 }
 
 // CatalogRaise: all members' processes, which are these, can carry out entries up to this level.
@@ -2781,6 +2815,8 @@ type CatalogMember struct {
 	// Processes that have all of its log, and the index of the entry that changed them last.
 	Copies []*CatalogCopy `protobuf:"bytes,22,rep,name=copies,proto3" json:"copies,omitempty"`
 	Copied uint64         `protobuf:"varint,23,opt,name=copied,proto3" json:"copied,omitempty"`
+	// Replicas that have left the in-sync set and still have data, the most recent first.
+	Stale []*CatalogCopy `protobuf:"bytes,27,rep,name=stale,proto3" json:"stale,omitempty"`
 	// See CatalogRest.
 	Resting bool `protobuf:"varint,24,opt,name=resting,proto3" json:"resting,omitempty"`
 	// It votes, and never has shards or copies.
@@ -2998,6 +3034,13 @@ func (x *CatalogMember) GetCopied() uint64 {
 	return 0
 }
 
+func (x *CatalogMember) GetStale() []*CatalogCopy {
+	if x != nil {
+		return x.Stale
+	}
+	return nil
+}
+
 func (x *CatalogMember) GetResting() bool {
 	if x != nil {
 		return x.Resting
@@ -3172,6 +3215,8 @@ type CatalogShard struct {
 	Bare  bool   `protobuf:"varint,11,opt,name=bare,proto3" json:"bare,omitempty"`
 	// The member that is to have it back after its rest.
 	Home uint32 `protobuf:"varint,12,opt,name=home,proto3" json:"home,omitempty"`
+	// The epoch in which a stale replica was last promoted.
+	StaleEpoch uint64 `protobuf:"varint,13,opt,name=stale_epoch,json=staleEpoch,proto3" json:"stale_epoch,omitempty"`
 	// Of a bare shard: the processes whose copies have it all the same.
 	Holders []uint32 `protobuf:"varint,40,rep,packed,name=holders,proto3" json:"holders,omitempty"`
 	// The reason of its last move.
@@ -3294,6 +3339,13 @@ func (x *CatalogShard) GetHome() uint32 {
 	return 0
 }
 
+func (x *CatalogShard) GetStaleEpoch() uint64 {
+	if x != nil {
+		return x.StaleEpoch
+	}
+	return 0
+}
+
 func (x *CatalogShard) GetHolders() []uint32 {
 	if x != nil {
 		return x.Holders
@@ -3336,8 +3388,11 @@ type CatalogSnapshot struct {
 	// Entries up to this kind may be in the log: all members can carry them out.
 	Level uint32 `protobuf:"varint,18,opt,name=level,proto3" json:"level,omitempty"`
 	// The last takeovers, the latest last.
-	Takeovers     []*CatalogTakeover `protobuf:"bytes,19,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
-	Mark          *CatalogMark       `protobuf:"bytes,40,opt,name=mark,proto3" json:"mark,omitempty"`
+	Takeovers []*CatalogTakeover `protobuf:"bytes,19,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
+	Mark      *CatalogMark       `protobuf:"bytes,40,opt,name=mark,proto3" json:"mark,omitempty"`
+	// The unacknowledged losses of data, oldest first, and the ID of the latest loss.
+	Losses        []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
+	LastLoss      uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3519,6 +3574,150 @@ func (x *CatalogSnapshot) GetMark() *CatalogMark {
 	return nil
 }
 
+func (x *CatalogSnapshot) GetLosses() []*CatalogLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+func (x *CatalogSnapshot) GetLastLoss() uint64 {
+	if x != nil {
+		return x.LastLoss
+	}
+	return 0
+}
+
+// CatalogLoss is a directory.Loss.
+type CatalogLoss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	At            int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	Node          []byte                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Shards        uint32                 `protobuf:"varint,5,opt,name=shards,proto3" json:"shards,omitempty"`
+	Keys          int64                  `protobuf:"varint,6,opt,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogLoss) Reset() {
+	*x = CatalogLoss{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogLoss) ProtoMessage() {}
+
+func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
+func (*CatalogLoss) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *CatalogLoss) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CatalogLoss) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *CatalogLoss) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *CatalogLoss) GetNode() []byte {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *CatalogLoss) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
+func (x *CatalogLoss) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+// CatalogAcknowledgeLoss removes the losses of data up to and including an ID.
+type CatalogAcknowledgeLoss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Through       uint64                 `protobuf:"varint,1,opt,name=through,proto3" json:"through,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogAcknowledgeLoss) Reset() {
+	*x = CatalogAcknowledgeLoss{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogAcknowledgeLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogAcknowledgeLoss) ProtoMessage() {}
+
+func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
+func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
 // CatalogTakeover is a takeover as people are told of it.
 type CatalogTakeover struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3533,7 +3732,7 @@ type CatalogTakeover struct {
 
 func (x *CatalogTakeover) Reset() {
 	*x = CatalogTakeover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3744,7 @@ func (x *CatalogTakeover) String() string {
 func (*CatalogTakeover) ProtoMessage() {}
 
 func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3757,7 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
 func (*CatalogTakeover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogTakeover) GetFrom() uint32 {
@@ -3613,7 +3812,7 @@ type CatalogFormer struct {
 
 func (x *CatalogFormer) Reset() {
 	*x = CatalogFormer{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3824,7 @@ func (x *CatalogFormer) String() string {
 func (*CatalogFormer) ProtoMessage() {}
 
 func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3837,7 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
 func (*CatalogFormer) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogFormer) GetProcess() uint32 {
@@ -3680,7 +3879,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x8a\f\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xda\f\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -3714,7 +3913,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOver\x12,\n" +
 	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkH\x00R\x04mark\x122\n" +
 	"\x06rewind\x18) \x01(\v2\x18.troupe.v1.CatalogRewindH\x00R\x06rewind\x12E\n" +
-	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwapB\b\n" +
+	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
+	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLossB\b\n" +
 	"\x06change\"\xdc\x01\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
@@ -3825,23 +4025,25 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12-\n" +
 	"\x04copy\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04copy\x12\x16\n" +
 	"\x06copied\x18\x03 \x01(\x04R\x06copied\x12.\n" +
-	"\x06shards\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\"\x9f\x01\n" +
+	"\x06shards\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\"\xbb\x01\n" +
 	"\x0fCatalogCopyDrop\x12/\n" +
 	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12-\n" +
 	"\x04copy\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04copy\x12\x16\n" +
 	"\x06copied\x18\x03 \x01(\x04R\x06copied\x12\x14\n" +
-	"\x05alone\x18\x04 \x01(\bR\x05alone\"\x89\x01\n" +
+	"\x05alone\x18\x04 \x01(\bR\x05alone\x12\x1a\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\"\x89\x01\n" +
 	"\x0eCatalogCovered\x12/\n" +
 	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12.\n" +
 	"\x06shards\x18\x02 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\x12\x16\n" +
-	"\x06copied\x18\x03 \x01(\x04R\x06copied\"\xd9\x01\n" +
+	"\x06copied\x18\x03 \x01(\x04R\x06copied\"\xef\x01\n" +
 	"\x0fCatalogTakeOver\x12-\n" +
 	"\x04dead\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04dead\x12-\n" +
 	"\x04heir\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04heir\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12\x16\n" +
-	"\x06silent\x18\x06 \x01(\x03R\x06silent\"Y\n" +
+	"\x06silent\x18\x06 \x01(\x03R\x06silent\x12\x14\n" +
+	"\x05stale\x18\a \x01(\bR\x05stale\"Y\n" +
 	"\fCatalogRaise\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
 	"\amembers\x18\x02 \x03(\v2\x19.troupe.v1.CatalogProcessR\amembers\"f\n" +
@@ -3860,7 +4062,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
 	"\fCatalogOwner\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xae\x06\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xdc\x06\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -3892,7 +4094,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12\x14\n" +
 	"\x05level\x18\x15 \x01(\rR\x05level\x12.\n" +
 	"\x06copies\x18\x16 \x03(\v2\x16.troupe.v1.CatalogCopyR\x06copies\x12\x16\n" +
-	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12\x18\n" +
+	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12,\n" +
+	"\x05stale\x18\x1b \x03(\v2\x16.troupe.v1.CatalogCopyR\x05stale\x12\x18\n" +
 	"\aresting\x18\x18 \x01(\bR\aresting\x12\x18\n" +
 	"\awitness\x18\x19 \x01(\bR\awitness\x12\x1b\n" +
 	"\tstored_at\x18( \x01(\rR\bstoredAt\x12\x16\n" +
@@ -3907,7 +4110,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"?\n" +
 	"\vCatalogCopy\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x18\n" +
-	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xc2\x02\n" +
+	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xe3\x02\n" +
 	"\fCatalogShard\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\rR\x05owner\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
@@ -3921,9 +4124,11 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05taken\x18\n" +
 	" \x01(\rR\x05taken\x12\x12\n" +
 	"\x04bare\x18\v \x01(\bR\x04bare\x12\x12\n" +
-	"\x04home\x18\f \x01(\rR\x04home\x12\x18\n" +
+	"\x04home\x18\f \x01(\rR\x04home\x12\x1f\n" +
+	"\vstale_epoch\x18\r \x01(\x04R\n" +
+	"staleEpoch\x12\x18\n" +
 	"\aholders\x18( \x03(\rR\aholders\x12\x10\n" +
-	"\x03why\x182 \x01(\rR\x03why\"\x84\x06\n" +
+	"\x03why\x182 \x01(\rR\x03why\"\xd1\x06\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -3950,7 +4155,18 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06former\x18\x11 \x03(\v2\x18.troupe.v1.CatalogFormerR\x06former\x12\x14\n" +
 	"\x05level\x18\x12 \x01(\rR\x05level\x128\n" +
 	"\ttakeovers\x18\x13 \x03(\v2\x1a.troupe.v1.CatalogTakeoverR\ttakeovers\x12*\n" +
-	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkR\x04mark\"u\n" +
+	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkR\x04mark\x12.\n" +
+	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +
+	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\"\x81\x01\n" +
+	"\vCatalogLoss\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\fR\x04node\x12\x16\n" +
+	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x12\n" +
+	"\x04keys\x18\x06 \x01(\x03R\x04keys\"2\n" +
+	"\x16CatalogAcknowledgeLoss\x12\x18\n" +
+	"\athrough\x18\x01 \x01(\x04R\athrough\"u\n" +
 	"\x0fCatalogTakeover\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x0e\n" +
@@ -3976,52 +4192,54 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_troupe_v1_catalog_proto_goTypes = []any{
-	(*CatalogEntry)(nil),        // 0: troupe.v1.CatalogEntry
-	(*CatalogBootstrap)(nil),    // 1: troupe.v1.CatalogBootstrap
-	(*CatalogLead)(nil),         // 2: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),         // 3: troupe.v1.CatalogJoin
-	(*CatalogMark)(nil),         // 4: troupe.v1.CatalogMark
-	(*CatalogPosition)(nil),     // 5: troupe.v1.CatalogPosition
-	(*CatalogRewind)(nil),       // 6: troupe.v1.CatalogRewind
-	(*CatalogKept)(nil),         // 7: troupe.v1.CatalogKept
-	(*CatalogDown)(nil),         // 8: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),           // 9: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),      // 10: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),         // 11: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),         // 12: troupe.v1.CatalogLeft
-	(*CatalogForget)(nil),       // 13: troupe.v1.CatalogForget
-	(*CatalogMoveBegin)(nil),    // 14: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),   // 15: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),    // 16: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),     // 17: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil), // 18: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),      // 19: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),   // 20: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),  // 21: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil), // 22: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),    // 23: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),      // 24: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),     // 25: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),      // 26: troupe.v1.CatalogBalance
-	(*CatalogProcess)(nil),      // 27: troupe.v1.CatalogProcess
-	(*CatalogCopyAdd)(nil),      // 28: troupe.v1.CatalogCopyAdd
-	(*CatalogCopyDrop)(nil),     // 29: troupe.v1.CatalogCopyDrop
-	(*CatalogCovered)(nil),      // 30: troupe.v1.CatalogCovered
-	(*CatalogTakeOver)(nil),     // 31: troupe.v1.CatalogTakeOver
-	(*CatalogRaise)(nil),        // 32: troupe.v1.CatalogRaise
-	(*CatalogRest)(nil),         // 33: troupe.v1.CatalogRest
-	(*CatalogHandOver)(nil),     // 34: troupe.v1.CatalogHandOver
-	(*CatalogKeys)(nil),         // 35: troupe.v1.CatalogKeys
-	(*CatalogOwner)(nil),        // 36: troupe.v1.CatalogOwner
-	(*CatalogMember)(nil),       // 37: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),    // 38: troupe.v1.CatalogAnnounced
-	(*CatalogCopy)(nil),         // 39: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),        // 40: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),     // 41: troupe.v1.CatalogSnapshot
-	(*CatalogTakeover)(nil),     // 42: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),       // 43: troupe.v1.CatalogFormer
+	(*CatalogEntry)(nil),           // 0: troupe.v1.CatalogEntry
+	(*CatalogBootstrap)(nil),       // 1: troupe.v1.CatalogBootstrap
+	(*CatalogLead)(nil),            // 2: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),            // 3: troupe.v1.CatalogJoin
+	(*CatalogMark)(nil),            // 4: troupe.v1.CatalogMark
+	(*CatalogPosition)(nil),        // 5: troupe.v1.CatalogPosition
+	(*CatalogRewind)(nil),          // 6: troupe.v1.CatalogRewind
+	(*CatalogKept)(nil),            // 7: troupe.v1.CatalogKept
+	(*CatalogDown)(nil),            // 8: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),              // 9: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),         // 10: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),            // 11: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),            // 12: troupe.v1.CatalogLeft
+	(*CatalogForget)(nil),          // 13: troupe.v1.CatalogForget
+	(*CatalogMoveBegin)(nil),       // 14: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),      // 15: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),       // 16: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),        // 17: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),    // 18: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),         // 19: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),      // 20: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),     // 21: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),    // 22: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),       // 23: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),         // 24: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),        // 25: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),         // 26: troupe.v1.CatalogBalance
+	(*CatalogProcess)(nil),         // 27: troupe.v1.CatalogProcess
+	(*CatalogCopyAdd)(nil),         // 28: troupe.v1.CatalogCopyAdd
+	(*CatalogCopyDrop)(nil),        // 29: troupe.v1.CatalogCopyDrop
+	(*CatalogCovered)(nil),         // 30: troupe.v1.CatalogCovered
+	(*CatalogTakeOver)(nil),        // 31: troupe.v1.CatalogTakeOver
+	(*CatalogRaise)(nil),           // 32: troupe.v1.CatalogRaise
+	(*CatalogRest)(nil),            // 33: troupe.v1.CatalogRest
+	(*CatalogHandOver)(nil),        // 34: troupe.v1.CatalogHandOver
+	(*CatalogKeys)(nil),            // 35: troupe.v1.CatalogKeys
+	(*CatalogOwner)(nil),           // 36: troupe.v1.CatalogOwner
+	(*CatalogMember)(nil),          // 37: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),       // 38: troupe.v1.CatalogAnnounced
+	(*CatalogCopy)(nil),            // 39: troupe.v1.CatalogCopy
+	(*CatalogShard)(nil),           // 40: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),        // 41: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),            // 42: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil), // 43: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogTakeover)(nil),        // 44: troupe.v1.CatalogTakeover
+	(*CatalogFormer)(nil),          // 45: troupe.v1.CatalogFormer
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4051,51 +4269,54 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	4,  // 24: troupe.v1.CatalogEntry.mark:type_name -> troupe.v1.CatalogMark
 	6,  // 25: troupe.v1.CatalogEntry.rewind:type_name -> troupe.v1.CatalogRewind
 	18, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	37, // 27: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	19, // 28: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	37, // 29: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	35, // 30: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	19, // 31: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	7,  // 32: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
-	5,  // 33: troupe.v1.CatalogMark.positions:type_name -> troupe.v1.CatalogPosition
-	35, // 34: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	35, // 35: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 36: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
-	19, // 37: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	19, // 38: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	19, // 39: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 40: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	24, // 41: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 42: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	27, // 43: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 44: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
-	7,  // 45: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
-	27, // 46: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 47: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
-	27, // 48: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
-	7,  // 49: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
-	27, // 50: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
-	27, // 51: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
-	35, // 52: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
-	27, // 53: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
-	27, // 54: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
-	27, // 55: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 56: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
-	7,  // 57: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
-	38, // 58: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	39, // 59: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	37, // 60: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	40, // 61: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	19, // 62: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	23, // 63: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	43, // 64: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	42, // 65: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	4,  // 66: troupe.v1.CatalogSnapshot.mark:type_name -> troupe.v1.CatalogMark
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	43, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	37, // 28: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	19, // 29: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	37, // 30: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	35, // 31: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	19, // 32: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
+	7,  // 33: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
+	5,  // 34: troupe.v1.CatalogMark.positions:type_name -> troupe.v1.CatalogPosition
+	35, // 35: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	35, // 36: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 37: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
+	19, // 38: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	19, // 39: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	19, // 40: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 41: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	24, // 42: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 43: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	27, // 44: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 45: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
+	7,  // 46: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
+	27, // 47: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 48: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
+	27, // 49: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
+	7,  // 50: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
+	27, // 51: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
+	27, // 52: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
+	35, // 53: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
+	27, // 54: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
+	27, // 55: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
+	27, // 56: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
+	27, // 57: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
+	7,  // 58: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
+	38, // 59: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	39, // 60: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
+	39, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogCopy
+	37, // 62: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	40, // 63: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	19, // 64: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	23, // 65: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	45, // 66: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
+	44, // 67: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
+	4,  // 68: troupe.v1.CatalogSnapshot.mark:type_name -> troupe.v1.CatalogMark
+	42, // 69: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4131,6 +4352,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Mark)(nil),
 		(*CatalogEntry_Rewind)(nil),
 		(*CatalogEntry_SettingsSwap)(nil),
+		(*CatalogEntry_AcknowledgeLoss)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4138,7 +4360,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,78 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// maxLosses bounds the unacknowledged losses. The oldest is dropped beyond that, so the report itself never ends.
+const maxLosses = 32
+
+// lossLog holds the losses of data that no operator has acknowledged yet.
+type lossLog struct {
+	losses   []directory.Loss // Oldest first. Directories share the slice, so it is replaced and never modified.
+	lastLoss uint64           // The ID of the latest loss, acknowledged or not.
+}
+
+// recordLoss adds a loss, unless it affects no shard.
+func (l *lossLog) recordLoss(loss directory.Loss) {
+	if loss.Shards == 0 {
+		return
+	}
+	l.lastLoss++
+	loss.ID = l.lastLoss
+	all := append(slices.Clone(l.losses), loss)
+	l.losses = all[max(0, len(all)-maxLosses):]
+}
+
+// NewAcknowledgeLoss acknowledges the losses up to and including an ID. It names that ID so that a repeated or late
+// entry cannot acknowledge a loss that the operator has not seen.
+func NewAcknowledgeLoss(through uint64) *Entry {
+	e := &troupev1.CatalogAcknowledgeLoss{Through: through}
+	return &Entry{Change: &troupev1.CatalogEntry_AcknowledgeLoss{AcknowledgeLoss: e}}
+}
+
+func (l *lossLog) acknowledgeLoss(e *troupev1.CatalogAcknowledgeLoss) Result {
+	if e.GetThrough() > l.lastLoss {
+		return refuse(UnknownLoss)
+	}
+	var remaining []directory.Loss
+	for _, loss := range l.losses {
+		if loss.ID > e.GetThrough() {
+			remaining = append(remaining, loss)
+		}
+	}
+	if len(remaining) == len(l.losses) {
+		return same()
+	}
+	l.losses = remaining
+	return changed()
+}
+
+func (l *lossLog) encodeLosses(e *troupev1.CatalogSnapshot) {
+	e.LastLoss = l.lastLoss
+	for _, loss := range l.losses {
+		e.Losses = append(e.Losses, &troupev1.CatalogLoss{
+			Id: loss.ID, Kind: uint32(loss.Kind), At: loss.At, Node: []byte(loss.Node),
+			Shards: uint32(loss.Shards), Keys: loss.Keys,
+		})
+	}
+}
+
+// restoreLosses reads what encodeLosses has written, and reports whether that is valid.
+func (l *lossLog) restoreLosses(e *troupev1.CatalogSnapshot) bool {
+	l.lastLoss = e.GetLastLoss()
+	for _, v := range e.GetLosses() {
+		if v.GetId() > l.lastLoss || v.GetKind() >= uint32(directory.LossKinds) || v.GetShards() > MaxShards ||
+			len(v.GetNode()) > MaxText || len(l.losses) == maxLosses {
+			return false
+		}
+		l.losses = append(l.losses, directory.Loss{
+			ID: v.GetId(), Kind: directory.LossKind(v.GetKind()), At: v.GetAt(), Node: string(v.GetNode()),
+			Shards: int(v.GetShards()), Keys: v.GetKeys(),
+		})
+	}
+	return true
+}

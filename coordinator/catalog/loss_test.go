@@ -1,0 +1,64 @@
+package catalog
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// dropRetained removes b from the in-sync set of a, while b keeps its data.
+func dropRetained(s *State, apply func(*Entry) Result) {
+	e := NewCopyDrop(s.ByID(id("a")), s.ByID(id("b")).process(), false)
+	e.GetCopyDrop().Retained = true
+	apply(e)
+}
+
+// TestStaleReplicaPromotion checks that a stale replica is promoted only when the primary's data is declared lost.
+func TestStaleReplicaPromotion(t *testing.T) {
+	s, apply := founded(t, 2, "a", "b", "c")
+	copied(t, s, apply, "ab")
+	delayed := NewTakeOver(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
+	dropRetained(s, apply)
+	dropRetained(s, apply)
+	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+	if actions := takeOvers(s, View{}); len(actions) > 0 || apply(delayed).Refused != UnfitTarget {
+		t.Fatalf("a stale replica is promoted although its primary may return: %v", actions)
+	}
+	restored := New()
+	if err := restored.Restore(s.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	join := NewJoin(someone("a", 2, 200), nil, 2)
+	if r := apply(join); r.Refused != HeirFirst {
+		t.Fatalf("the primary has restarted with empty shards: %+v", r)
+	}
+	apply(restored.Before(join, View{}))
+	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Owner != 2 || !a.FromStaleReplica() || len(s.former) > 0 {
+		t.Fatalf("%+v, former processes %v", a, s.former)
+	}
+	want := []directory.Loss{{ID: 1, Kind: directory.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}
+	if err := restored.Restore(s.Snapshot()); err != nil || !slices.Equal(restored.losses, want) {
+		t.Errorf("losses %+v, %v", restored.losses, err)
+	}
+}
+
+func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
+	s, apply := founded(t, 2, "a", "b", "c")
+	copied(t, s, apply, "ab")
+	dropRetained(s, apply)
+	if copied(t, s, apply, "ac"); s.ByID(id("a")).Stale != (replicaSet{}) {
+		t.Error("the stale replica is kept although the primary is fully replicated")
+	}
+}
+
+func TestAcknowledgementLeavesLaterLosses(t *testing.T) {
+	s, apply := founded(t, 2, "a", "b")
+	for incarnation := uint64(2); incarnation <= 3; incarnation++ {
+		apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+		apply(NewJoin(someone("a", incarnation, 200+incarnation), nil, 2))
+	}
+	if apply(NewAcknowledgeLoss(1)); len(s.losses) != 1 || s.losses[0].ID != 2 {
+		t.Errorf("losses %+v", s.losses)
+	}
+}

@@ -1,0 +1,58 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/directory"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// A replica that is dropped from the in-sync set keeps its data until its primary is fully replicated again. It is
+// never promoted while the primary's data may come back, because it lacks acknowledged writes. It is promoted only
+// when the shards would otherwise restart empty: the primary restarts without a disk, or an operator gives it up.
+
+// replicaSet lists replicas, followed by zero values.
+type replicaSet = [directory.MaxCopies - 1]directory.Copy
+
+// without returns the set without the replica on a member.
+func without(set replicaSet, member directory.Number) (rest replicaSet) {
+	copy(rest[:], slices.DeleteFunc(set[:], func(c directory.Copy) bool { return c.Member == member }))
+	return rest
+}
+
+// addStale records a replica that has just left m's in-sync set. It comes first, because it lacks the fewest writes.
+func (m *Member) addStale(replica directory.Copy) {
+	copy(m.Stale[1:], m.Stale[:])
+	m.Stale[0] = replica
+}
+
+// releaseStale lets m's stale replicas free their data if m is fully replicated.
+func (s *State) releaseStale(m *Member) {
+	if m.copyCount() >= s.Copies()-1 {
+		m.Stale = replicaSet{}
+	}
+}
+
+// staleHeir returns the most recent stale replica of m that is up and for which fit, which may be nil, is true. It
+// returns nil if there is none, if m has no shards, or if an in-sync replica is up.
+func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
+	if inSync, _ := s.Heir(m, nil); inSync != nil || s.Owned(m.Number) == 0 {
+		return nil
+	}
+	for _, c := range m.Stale {
+		by := s.ByNumber(c.Member)
+		if by != nil && by.Process == c.Process && by.State != directory.Down && !ends(s, by) && (fit == nil || fit(by)) {
+			return by
+		}
+	}
+	return nil
+}
+
+// staleHeirFirst returns the stale replica to promote before m's next process joins, or nil if there is none or the
+// new process may have the data itself.
+func (s *State) staleHeirFirst(m *Member, join *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
+	if m.Disk != 0 || len(join.GetKept()) > 0 {
+		return nil
+	}
+	return s.staleHeir(m, fit)
+}
