@@ -237,6 +237,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		}
 	}
 	go g.tick(send)
+	go g.runWatchdog()
 	g.storage.links.in.Start()
 	return nil
 }

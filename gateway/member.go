@@ -226,6 +226,7 @@ func (m *member) run() {
 	defer m.compare()
 	m.Run(cluster.Hooks{
 		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, Mark: g.storage.power.marks.Answer,
+		Stall:     g.Server.Stall,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
 			// Where the cluster has no users, or no value for a setting that only the catalog obeys, the defaults are in
@@ -278,6 +279,9 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := session.StatusOf(m.Directory())
 	fill(st, &r, time.Now().UnixMilli())
+	if self := st.Node(st.Self); self != nil {
+		self.Stall = m.g.Server.Stall().What
+	}
 	st.Judge(!m.g.Server.Fenced(), m.g.streams.Suspected)
 	if !st.Quorum {
 		miss(st, m.Missing())
@@ -305,7 +309,7 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, h := range r.Heard {
 		if n := st.Node(h.Member); n != nil {
-			n.Heard = now - h.Ago
+			n.Heard, n.Stall = now-h.Ago, h.Stall
 		}
 	}
 	for i := range st.Nodes {

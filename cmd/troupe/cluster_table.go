@@ -86,6 +86,9 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if n.State == directory.Down.String() || n.State == session.Unreachable {
 			state = p.style.Bad(state)
 		}
+		if n.Stall != "" {
+			state += ", " + p.style.Bad("stalled")
+		}
 		if n.Rests {
 			state += ", keeps its place"
 		}

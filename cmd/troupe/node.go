@@ -139,13 +139,39 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 		gc := collector.Start(gateway.Load(g), cfg.Cluster != nil && cfg.Cluster.Witness)
 		awaitEnd(cmd.Context(), g)
 		gc.Stop()
-		g.Stop()
+		if err := stopNode(g); err != nil {
+			return err
+		}
 		if cfg, anew = gateway.Anew(g, cfg); anew {
 			cfg.Say(whyAnew(&cfg))
 		}
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "Stopped.")
 	return nil
+}
+
+// stalledStopTimeout is how long a stalled node may take to stop.
+const stalledStopTimeout = 30 * time.Second
+
+// stopNode stops a node. It gives up on one that is stalled, because Stop waits for the event loops, and a process that
+// neither serves nor exits is not restarted by its supervisor.
+func stopNode(g *gateway.Gateway) error {
+	stall := g.Server.Stall()
+	if stall.What == "" {
+		g.Stop()
+		return nil
+	}
+	stopped := make(chan struct{})
+	go func() {
+		g.Stop()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+		return nil
+	case <-time.After(stalledStopTimeout):
+		return fmt.Errorf("this node cannot stop cleanly, because %s: start it again", stall.What)
+	}
 }
 
 // whyAnew says why a node starts anew.

@@ -23,8 +23,11 @@ func (c *Cluster) heart() {
 	var asked time.Time
 	apart := false
 	for seq := c.incarnation; ; seq++ {
-		c.sendBeat(seq)
-		apart = c.tellApart(apart)
+		stalled := c.givesUpLease()
+		c.sendBeat(seq, stalled)
+		if !stalled {
+			apart = c.tellApart(apart)
+		}
 		stranger := false
 		select {
 		case <-c.ctx.Done():
@@ -33,7 +36,7 @@ func (c *Cluster) heart() {
 			stranger = true
 		case <-c.beating.C:
 		}
-		if (stranger || c.unheard()) && time.Since(asked) > askAgain {
+		if (stranger || !stalled && c.unheard()) && time.Since(asked) > askAgain {
 			asked = time.Now()
 			c.done.Go(c.joinAgain)
 		}
@@ -78,7 +81,8 @@ func (c *Cluster) unheard() bool {
 	return ok && c.now() > until+askAgain.Milliseconds()
 }
 
-func (c *Cluster) sendBeat(seq uint64) {
+// sendBeat sends a heartbeat. That of a stalled node reports the stall, but does not ask for a lease.
+func (c *Cluster) sendBeat(seq uint64, stalled bool) {
 	st := c.raft().Status()
 	addr := c.raftAddr(st.Leader)
 	if !st.IsLeader && addr == "" {
@@ -87,6 +91,10 @@ func (c *Cluster) sendBeat(seq uint64) {
 	h := heartbeat{seq: seq, level: catalog.Level}
 	if hooks := c.hooks.Load(); hooks != nil {
 		h.loads, h.moves = hooks.Loads(), hooks.Moves()
+		h.stall = Stall{What: hooks.Stall().What, TimedOut: stalled}
+	}
+	if stalled {
+		h.seq = notBeat
 	}
 	c.leaseMu.Lock()
 	c.lease.Sent(seq, c.now())

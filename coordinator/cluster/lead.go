@@ -36,6 +36,8 @@ type leader struct {
 	batchDue   <-chan time.Time // when batchDelay is over, nil: no heartbeat waits
 	reading    bool
 	confirmed  chan confirmed
+	// nextResignation is the earliest time of the next attempt of resignIfStalled.
+	nextResignation int64
 }
 
 // confirmed is the result of confirm: whether this node has still led, in the term, after the beats came.
@@ -158,6 +160,7 @@ func (l *leader) tick() {
 	if st.Term != l.term {
 		l.takeOver(st.Term)
 	}
+	l.resignIfStalled(&st)
 	var entries []*catalog.Entry
 	var actions []catalog.Action
 	l.c.store.with(func(s *catalog.State) {
@@ -248,7 +251,8 @@ func view(c *Cluster, st *replica.Status) catalog.View {
 		Alive: func(id string) bool { return id == c.id.ID || c.nodes.alive(id) },
 		Sign: func(m *catalog.Member) (catalog.Sign, bool) {
 			s, ok := c.reports.signs[m.ID]
-			return catalog.Sign{Ago: c.now() - s.at, Level: s.level}, ok && s.incarnation == m.Incarnation
+			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
+			return catalog.Sign{Ago: c.now() - s.at, Level: s.level}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
 		},
 	}
 }

@@ -118,10 +118,15 @@ type heartbeat struct {
 	loads []catalog.ShardLoad
 	moves []Move
 	level uint32 // see catalog.Level
+	stall Stall
 }
 
 func (h *heartbeat) encode() []byte {
-	b := binary.AppendUvarint(nil, h.seq)
+	timedOut := byte(0)
+	if h.stall.TimedOut {
+		timedOut = 1
+	}
+	b := append(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.What), timedOut)
 	b = binary.AppendUvarint(b, uint64(len(h.loads)))
 	for _, l := range h.loads {
 		b = binary.AppendUvarint(b, uint64(l.Shard))
@@ -138,6 +143,7 @@ func (h *heartbeat) encode() []byte {
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	d := decoder{b: b}
 	h.seq = d.uint()
+	h.stall = Stall{What: d.text(maxStallText), TimedOut: d.below(2) == 1}
 	for range d.below(catalog.MaxShards + 1) {
 		h.loads = append(h.loads, catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.number(), Load: d.number()})
 	}
@@ -151,6 +157,11 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 		}
 	}
 	return h, d.end()
+}
+
+func appendStallText(b []byte, text string) []byte {
+	text = text[:min(len(text), maxStallText)]
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
 // maxPhase bounds the name of a move's phase.
@@ -222,6 +233,7 @@ func (r *Report) encode() []byte {
 	for _, h := range r.Heard {
 		b = binary.AppendUvarint(b, uint64(h.Member))
 		b = binary.AppendUvarint(b, uint64(max(0, h.Ago)))
+		b = appendStallText(b, h.Stall)
 	}
 	b = binary.AppendUvarint(b, uint64(len(r.Keys)))
 	for _, k := range r.Keys {
@@ -239,7 +251,7 @@ func (r *Report) encode() []byte {
 func parseReport(b []byte) (r Report, err error) {
 	d := decoder{b: b}
 	for range d.below(directory.MaxMembers + 1) {
-		r.Heard = append(r.Heard, Heard{d.member(), d.number()})
+		r.Heard = append(r.Heard, Heard{d.member(), d.number(), d.text(maxStallText)})
 	}
 	for range d.below(catalog.MaxShards + 1) {
 		r.Keys = append(r.Keys, d.number()-1)

@@ -11,7 +11,7 @@ import (
 
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
-	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, Work: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3}
+	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, Work: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3, Stall{"shard 1", true}}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -23,7 +23,7 @@ func TestMessages(t *testing.T) {
 	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
 		t.Errorf("%+v, %v", got, err)
 	}
-	p := Report{[]Heard{{1, 0}, {1023, 1 << 30}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Why: placement.Busy}}}
+	p := Report{[]Heard{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Why: placement.Busy}}}
 	if got, err := parseReport(p.encode()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -43,8 +43,8 @@ func TestBadMessages(t *testing.T) {
 		"report":    func(b []byte) error { _, err := parseReport(b); return err },
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
-	h := heartbeat{300, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300}
-	p := Report{[]Heard{{1, 300}}, []int64{1, 300}, move, nil}
+	h := heartbeat{300, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}}
+	p := Report{[]Heard{{1, 300, ""}}, []int64{1, 300}, move, nil}
 	whole := map[string][]byte{
 		"heartbeat": h.encode(), "answer": (&beatAck{300, catalog.Ack, 7}).encode(), "report": p.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),

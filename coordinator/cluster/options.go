@@ -117,6 +117,8 @@ type Hooks struct {
 	// Loads returns the sizes of this node's shards, Moves how far its moves of shards to others have come.
 	Loads func() []catalog.ShardLoad
 	Moves func() []Move
+	// Stall reports whether an event loop or shard of this node is blocked. Calls may overlap.
+	Stall func() Stall
 	// Settings gets the cluster's settings at first, and when they have changed.
 	Settings func(pairs []string)
 	// Functions gets the libraries of functions with each newer directory, before a lease counts that was given after it.
@@ -149,6 +151,9 @@ func (h *Hooks) complete() {
 	}
 	if h.Moves == nil {
 		h.Moves = func() []Move { return nil }
+	}
+	if h.Stall == nil {
+		h.Stall = func() Stall { return Stall{} }
 	}
 	if h.Functions == nil {
 		h.Functions = func(*catalog.Functions) {}

@@ -31,6 +31,7 @@ type Report struct {
 type Heard struct {
 	Member directory.Number
 	Ago    int64
+	Stall  string // The Stall.What of that heartbeat.
 }
 
 // Move tells how far a shard's move has come, as its owner reports.
@@ -63,6 +64,7 @@ type sign struct {
 	at          int64
 	moves       []Move
 	level       uint32
+	stall       Stall
 }
 
 // note keeps the contents of a heartbeat. The caller holds the state's and the loads' mutexes.
@@ -75,7 +77,7 @@ func (c *Cluster) note(s *catalog.State, from transport.From, h *heartbeat) {
 	if len(c.reports.signs) > len(s.Members())+directory.MaxMembers {
 		maps.DeleteFunc(c.reports.signs, func(id string, _ sign) bool { return s.ByID(id) == nil })
 	}
-	c.reports.signs[from.ID] = sign{from.Incarnation, c.now(), h.moves, h.level}
+	c.reports.signs[from.ID] = sign{from.Incarnation, c.now(), h.moves, h.level, h.stall}
 }
 
 // Report returns what is known of all members. It asks the leader, for reportPatience at most. If that does not
@@ -119,7 +121,7 @@ func (c *Cluster) told() (r Report) {
 			if !ok || sign.incarnation != m.Incarnation {
 				continue
 			}
-			r.Heard = append(r.Heard, Heard{m.Number, c.now() - sign.at})
+			r.Heard = append(r.Heard, Heard{m.Number, c.now() - sign.at, sign.stall.What})
 			for _, v := range sign.moves {
 				if v.Shard < s.Shards() && s.Assignment(v.Shard).MoveID == v.ID {
 					v.Age += c.now() - sign.at

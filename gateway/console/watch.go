@@ -213,7 +213,11 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	if len(d.Members) == 0 { // a node on its own
 		d.Members = []directory.Member{{Number: d.Self, Name: "this node", Standing: directory.Standing{State: directory.Up}}}
 	}
-	return session.StatusOf(&d)
+	st := session.StatusOf(&d)
+	if self := st.Node(d.Self); self != nil {
+		self.Stall = w.srv.Stall().What
+	}
+	return st
 }
 
 // gather asks all nodes, and waits for them. One that does not answer in time is missing.

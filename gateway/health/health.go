@@ -121,7 +121,7 @@ func JoinCommand(st *session.ClusterStatus, options ...string) string {
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -139,8 +139,8 @@ func (c *Cluster) silenced(name string) bool {
 
 func noQuorum(c *Cluster) *Finding {
 	st := c.Status
-	if st.Quorum {
-		return nil
+	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(silent(st)) == 0 {
+		return nil // A stalled node gives up its lease by itself, and nodeStalled reports that.
 	}
 	missing := names(silent(st))
 	if missing == "" && st.Missing != nil {

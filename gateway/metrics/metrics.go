@@ -169,6 +169,11 @@ func (c *collector) cluster(s sink) {
 	for _, state := range []directory.State{directory.Up, directory.Leaving, directory.Down} {
 		s.put(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
 	}
+	stalled := 0.0
+	if c.srv.Stall().What != "" {
+		stalled = 1
+	}
+	s.put(gauge, "troupe_stalled", "1: an event loop or shard of this node makes no progress", stalled)
 	leads := 0.0
 	if d.Leader == d.Self {
 		leads = 1

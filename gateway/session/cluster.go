@@ -194,6 +194,8 @@ type NodeStatus struct {
 	StreamPort  int              `json:"stream_port"`
 	Incarnation uint64           `json:"incarnation"`
 	Heard       int64            `json:"heard"` // when its last heartbeat was
+	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
+	Stall string `json:"stall,omitempty"`
 	Holding
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -175,6 +176,7 @@ type Server struct {
 	admission admission
 	// lease is when the node's right to serve its shards ends, by clock.Now.
 	lease atomic.Int64
+	stall atomic.Pointer[cluster.Stall]
 
 	commands []Command // by ID; of others than local ones only the row
 	nextID   atomic.Uint64

@@ -55,6 +55,10 @@ const (
 	LastSave        = "last-save"        // as Saved.String writes it
 )
 
+// DefaultStallTimeout is the default of stall-timeout, in seconds. It is far longer than any ordinary command blocks a
+// loop or shard, even on an overloaded machine, because a needless failover restarts the node.
+const DefaultStallTimeout = 20
+
 // CatalogOnly names the settings that only the catalog obeys. A value given at start-up has an effect only on the node
 // that bootstraps the cluster.
 var CatalogOnly = []string{"replace-after", "rebalance-min-ops"}
@@ -191,6 +195,8 @@ var table = slices.Concat([]parameter{
 	// Replication. Where there are too few copies a demand for some stops all writes, as in Redis.
 	{name: "copies", kind: integer{min: 1, max: directory.MaxCopies}, start: strconv.Itoa(directory.DefaultCopies)},
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(directory.DefaultReplaceAfter)},
+	// The seconds for which an event loop or shard may be blocked before its node fails over; 0 means never.
+	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(DefaultStallTimeout)},
 	{name: "rebalance-min-ops", kind: anyLong, start: strconv.Itoa(directory.DefaultRebalanceOps)}, // 0: no shard moves for its commands
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, start: "0"},
 	{name: "min-replicas-max-lag", alias: "min-slaves-max-lag", kind: anyInt, start: "10"},
