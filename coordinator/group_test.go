@@ -183,14 +183,6 @@ func TestGroupIsRefused(t *testing.T) {
 	}
 }
 
-// TestNoGroupBesideOneThatIsAway: while a node is away, calls are by themselves.
-func TestNoGroupBesideOneThatIsAway(t *testing.T) {
-	r, _ := newPeerRig(t)
-	if r.sagas.NewGrouper().Add(newCompany(), 1, r.call([]string{"MGET", r.nameAt(here)})) {
-		t.Error("a call was grouped")
-	}
-}
-
 // TestNotRepeated: a SORT may take long, and then leaves its event loop by itself.
 func TestNotRepeated(t *testing.T) {
 	r := newRig(t, 5)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // Only the node that bootstraps a cluster loads its snapshot file, but the newest file may be on any node. The cluster
@@ -64,6 +65,7 @@ func (k *keeper) checkFiles() {
 		}
 		k.g.log.Warn("snapshot file holds data that the cluster has not loaded, and will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
-			"action", "load it with troupe import if you need its data, then move it out of the directory")
+			"action", fmt.Sprintf("if you need its data, load it with `troupe import %s`; then move it out of the directory",
+				suggest.Quote(f.Path)))
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // From where on somebody should look at a node.
@@ -128,8 +129,9 @@ func snapshotNotLoaded(p *patient) *Finding {
 	}
 	return warning("snapshot_not_loaded", p.name+" has a snapshot with data that the cluster has not loaded.",
 		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be overwritten. "+
-			"If you need its data, load it with troupe import on that machine, which replaces all keys. "+
-			"Then move the file out of that directory.", file.Path, time.UnixMilli(file.Modified).UTC().Format(time.RFC3339)))
+			"If you need its data, run `troupe import %s` on that machine, which replaces all keys. "+
+			"Then move the file out of that directory.", file.Path, time.UnixMilli(file.Modified).UTC().Format(time.RFC3339),
+			suggest.Quote(file.Path)))
 }
 
 func certificate(p *patient) *Finding {
