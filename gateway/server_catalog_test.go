@@ -234,9 +234,10 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 	const body = "return 1"
 	elsewhere := named(t, clients[1], "") // any of another node
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
-	expect(t, clients[0], "[1 0]", "SCRIPT", "EXISTS", sha(body), sha("no"))
+	expect(t, clients[0], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[0], noScript, "EVALSHA", sha("no"), 0)
 	for _, words := range [][]any{
+		{"SCRIPT", "EXISTS", sha(body), sha("no")},
 		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"CLIENT", "KILL", "1.2.3.4:5"}, {"CLIENT", "KILL", "ID", 1<<10 | 4},
 		{"CLIENT", "UNBLOCK", 1<<10 | 4}, {"SCRIPT", "FLUSH"}, {"SCRIPT", "KILL"}, {"CONFIG", "RESETSTAT"},
 	} {

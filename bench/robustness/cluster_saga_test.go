@@ -128,9 +128,9 @@ func (l *ledger) note(t *entry, err error) bool {
 	return connected
 }
 
-// awaitAnswers waits until each book of the nodes that are left can be written, and
-// returns how long the longest took.
-func (l *ledger) awaitAnswers(victim, via *node) time.Duration {
+// awaitAnswers writes to each book of the nodes that are left, and returns how long the longest took. While the victim
+// is down a book may be in doubt, because the victim might be alive and prepared, but no write may hang.
+func (l *ledger) awaitAnswers(victim, via *node, victimIsDown bool) time.Duration {
 	l.c.t.Helper()
 	var group sync.WaitGroup
 	var longest atomic.Int64
@@ -141,7 +141,8 @@ func (l *ledger) awaitAnswers(victim, via *node) time.Duration {
 		group.Go(func() {
 			began := time.Now()
 			v, err := via.ask("RPUSH", b, "probe")
-			if took := time.Since(began); err != nil || v.Kind == wire.Error || took > hangLimit {
+			inDoubt := victimIsDown && strings.HasPrefix(string(v.Text), "CLUSTERDOWN")
+			if took := time.Since(began); err != nil || v.Kind == wire.Error && !inDoubt || took > hangLimit {
 				l.c.t.Errorf("after a crash elsewhere RPUSH %s answers %s %v after %v", b, v.Format(), err, took)
 			} else if int64(took) > longest.Load() {
 				longest.Store(int64(took))
@@ -156,8 +157,6 @@ func (l *ledger) awaitAnswers(victim, via *node) time.Duration {
 // has heard.
 func (l *ledger) audit(victim, via *node) {
 	l.c.t.Helper()
-	close(l.stop)
-	l.group.Wait()
 	client, ctx := via.client(1), testContext(l.c.t)
 	content := map[string][]string{}
 	for _, b := range l.books {
@@ -205,7 +204,7 @@ func countOf(tags []string, tag string) (n int) {
 }
 
 // TestClusterSagasEndByThemselves: a node is killed in the middle of transactions that
-// it coordinates and takes part in. Each ends all or nothing, and leaves no lock.
+// it coordinates and takes part in. Each ends all or nothing, and leaves no lock once the node is back.
 func TestClusterSagasEndByThemselves(t *testing.T) {
 	t.Parallel()
 	seed := random(t)
@@ -219,13 +218,19 @@ func TestClusterSagasEndByThemselves(t *testing.T) {
 		l.work(seed + uint64(round))
 		time.Sleep(500 * time.Millisecond)
 		victim.kill()
-		longest := l.awaitAnswers(victim, others[0])
-		t.Logf("after the crash of %s all books can be written within %v", victim.name, longest)
+		longest := l.awaitAnswers(victim, others[0], true)
+		t.Logf("after the crash of %s all books answer within %v", victim.name, longest)
 		c.awaitState(others[0], victim, "down")
 		time.Sleep(200 * time.Millisecond)
-		l.audit(victim, others[0])
+		close(l.stop)
+		l.group.Wait()
 		victim.start()
 		victim.awaitStart()
 		c.settle(c.nodes...)
+		for _, b := range l.books {
+			c.awaitServed(others[0], b)
+		}
+		l.awaitAnswers(victim, others[0], false)
+		l.audit(victim, others[0])
 	}
 }
