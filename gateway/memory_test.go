@@ -74,7 +74,8 @@ func TestOverheadEvictsNothing(t *testing.T) {
 	}
 }
 
-// Client memory does not count toward maxmemory, so maxmemory implies a limit for it. Names count with their length.
+// Client memory does not count toward maxmemory, so maxmemory implies a limit for it. Long names and empty
+// arguments must not get around it.
 func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := troupe(t, 1, 4, false)
@@ -83,10 +84,18 @@ func TestClientMemoryIsBounded(t *testing.T) {
 		t.Errorf("clients may use %d bytes", limit)
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "1mb")
-	for evicted, command := range []string{"WATCH %d%s", "SUBSCRIBE %d%s", "CLIENT TRACKING ON BCAST PREFIX %d:%s"} {
+	long := strings.Repeat("x", 50_000)
+	for evicted, tc := range []struct{ first, command, rest string }{
+		{"PING", "WATCH", long},
+		{"PING", "SUBSCRIBE", long},
+		{"PING", "CLIENT TRACKING ON BCAST PREFIX", long},
+		{"MULTI", "DEL", strings.Repeat(` ""`, 2000)},
+	} {
 		w := dialWire(t, nodes[0])
+		w.send(tc.first)
+		w.one()
 		for i := range 30 {
-			if _, err := fmt.Fprintf(w, command+"\r\n", i, strings.Repeat("x", 50_000)); err != nil {
+			if _, err := fmt.Fprintf(w, "%s %d:%s\r\n", tc.command, i, tc.rest); err != nil {
 				break
 			}
 			if _, err := w.in.Peek(1); err != nil {
@@ -94,7 +103,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 			}
 			w.one()
 		}
-		eventually(t, "the client to be evicted: "+command, func() bool {
+		eventually(t, "the client to be evicted: "+tc.command, func() bool {
 			return info(t, clients[0], "evicted_clients") > int64(evicted)
 		})
 	}

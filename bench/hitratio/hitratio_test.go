@@ -30,7 +30,7 @@ const (
 func TestHitRatio(t *testing.T) {
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
 		t.Run(policy, func(t *testing.T) {
-			// With so little memory it counts much at which moments Go collects garbage, and on a busy machine these are bad ones.
+			// Both servers evict by random sampling, so a single short run can be worse by chance.
 			const tries = 5
 			for try := 1; ; try++ {
 				redis, troupe := compare(t, policy)

@@ -19,14 +19,15 @@ import (
 // Handler serves a node's metrics. alerts returns those that the node has raised.
 func Handler(srv *session.Server, alerts func() []health.Finding) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(&collector{srv, alerts})
+	r.MustRegister(&collector{srv: srv, alerts: alerts})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // collector makes metrics of what the node says when it is asked. Collect may run several times at once.
 type collector struct {
-	srv    *session.Server
-	alerts func() []health.Finding
+	srv       *session.Server
+	alerts    func() []health.Finding
+	failovers failoverCounter
 }
 
 // Describe implements prometheus.Collector: which metrics there are depends on what clients do.
@@ -181,7 +182,7 @@ func (c *collector) cluster(s sink) {
 	s.put(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
 	s.put(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
 	s.put(gauge, "troupe_unacknowledged_data_losses", "Losses of data that no operator has acknowledged", float64(len(d.Losses)))
-	s.put(counter, "troupe_failovers_total", "Times that a node has taken over another one's keys, of the latest", float64(len(d.Takeovers)))
+	s.put(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen", float64(c.failovers.observe(d)))
 }
 
 // shards tells of those that this node serves.

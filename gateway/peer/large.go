@@ -46,12 +46,15 @@ func (l *largeFrame) end() {
 	l.extent = nil
 }
 
-// offer lets shards take over the large words of a frame.
+// offer lets a shard take over a word that makes up most of the frame. Smaller words are copied, because a value keeps
+// its whole extent alive while only its own length counts toward maxmemory.
 func (l *largeFrame) offer(words [][]byte) {
 	if l.extent == nil {
 		return
 	}
 	for _, w := range words {
-		l.extent.Offer(w[:len(w):len(w)])
+		if len(w) >= len(l.extent.Room())/4*3 {
+			l.extent.Offer(w[:len(w):len(w)])
+		}
 	}
 }

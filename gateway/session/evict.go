@@ -14,6 +14,9 @@ type clientMemory struct {
 // entryBytes is about what a subscription, a watched key or a followed prefix takes in addition to its name.
 const entryBytes = 96
 
+// queuedArgBytes is about what an argument in a MULTI queue takes in addition to its length.
+const queuedArgBytes = 32
+
 // Bytes returns about how much memory the node has in use for the client.
 func (i *ClientInfo) Bytes() int64 {
 	entries, names := i.Subs+i.Watches, i.SubBytes+i.WatchBytes
@@ -23,7 +26,8 @@ func (i *ClientInfo) Bytes() int64 {
 			names += len(prefix)
 		}
 	}
-	return int64(i.Unread + i.Unsent + i.QueuedBytes + i.Words + i.Word + entries*entryBytes + names)
+	queue := i.QueuedBytes + i.QueuedArgs*queuedArgBytes
+	return int64(i.Unread + i.Unsent + queue + i.Words + i.Word + entries*entryBytes + names)
 }
 
 // limitedBytes returns the bytes that count toward maxmemory-clients if the client has this much unsent output. Links to

@@ -74,6 +74,7 @@ type ClientInfo struct {
 	Since          time.Time // when the connection was opened
 	Queued         int       // commands between MULTI and EXEC, -1: none
 	QueuedBytes    int
+	QueuedArgs     int
 	Blocked        bool
 	Proto          uint8
 	Unread, Unsent int
@@ -150,9 +151,9 @@ func (s *Session) SetLibrary(version bool, value string) {
 // Publish updates Info. input is the least number of unread bytes to show: those of a command that is
 // answered after its turn.
 func (s *Session) Publish(input int) {
-	queued, queuedBytes := -1, 0
+	queued, queuedBytes, queuedArgs := -1, 0, 0
 	if q := s.tx.queue; q != nil {
-		queued, queuedBytes = len(q.commands), q.words.Size()
+		queued, queuedBytes, queuedArgs = len(q.commands), q.words.Size(), q.words.Len()
 	}
 	name := "NULL"
 	if s.last != nil {
@@ -165,6 +166,7 @@ func (s *Session) Publish(input int) {
 	i.Blocked, i.Proto, i.Seen = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.seen
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
 	i.Words, i.Word, i.Watches = s.input.words, s.input.word.Size(), len(s.tx.watches)
+	i.QueuedArgs = queuedArgs
 	if i.WatchBytes = 0; i.Watches > 0 {
 		i.WatchBytes = s.tx.watchBytes
 	}

@@ -26,6 +26,7 @@ type List struct {
 	bytes []byte
 	args  [][]byte
 	size  int // of all words that it keeps
+	count int // how many these are
 }
 
 // What a piece of a List has room for at first; later ones are twice as large.
@@ -52,14 +53,18 @@ func (w *List) Clone(args [][]byte) [][]byte {
 	own := w.args[n:len(w.args):len(w.args)]
 	w.bytes = copyTo(w.bytes, own, args)
 	w.size += size
+	w.count += len(args)
 	return own
 }
 
 // Size returns how many bytes the words have.
 func (w *List) Size() int { return w.size }
 
+// Len returns how many words there are.
+func (w *List) Len() int { return w.count }
+
 // Reset forgets all words.
 func (w *List) Reset() {
 	clear(w.args)
-	w.bytes, w.args, w.size = w.bytes[:0], w.args[:0], 0
+	w.bytes, w.args, w.size, w.count = w.bytes[:0], w.args[:0], 0, 0
 }

@@ -1,0 +1,33 @@
+package metrics
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/directory"
+)
+
+// failoverCounter counts failovers. The topology only lists the most recent ones, so the length of that list stops
+// growing. It is safe for concurrent use.
+type failoverCounter struct {
+	mu    sync.Mutex
+	epoch uint64 // of the topology that seen comes from
+	seen  []directory.Takeover
+	total int
+}
+
+// observe returns how many different failovers d and the topologies of all earlier calls have listed.
+func (c *failoverCounter) observe(d *directory.Directory) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if d.Epoch < c.epoch {
+		return c.total
+	}
+	for _, failover := range d.Takeovers {
+		if !slices.Contains(c.seen, failover) {
+			c.total++
+		}
+	}
+	c.epoch, c.seen = d.Epoch, d.Takeovers
+	return c.total
+}

@@ -1,0 +1,18 @@
+package peer
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/shard/data"
+)
+
+// A value that is a small part of a frame must not keep the whole frame in memory.
+func TestOnlyWordsThatFillTheFrameAreOffered(t *testing.T) {
+	l := largeFrame{extent: data.NewExtent(10 * data.LeastExtent)}
+	defer l.end()
+	room := l.extent.Room()
+	small, large := room[:data.LeastExtent], room[data.LeastExtent:]
+	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {
+		t.Errorf("offered: the small word %v, the large word %v", data.Offered(small), data.Offered(large))
+	}
+}
