@@ -19,10 +19,12 @@ type Overhead struct {
 	Backlog int64
 	// Transit is shards and replicas that are arriving, are no longer needed, or are being written to a snapshot.
 	Transit int64
+	// Scripts is the script cache and the function libraries.
+	Scripts int64
 }
 
 // Total returns the sum of all kinds.
-func (o Overhead) Total() int64 { return o.Clients + o.Downstream + o.Backlog + o.Transit }
+func (o Overhead) Total() int64 { return o.Clients + o.Downstream + o.Backlog + o.Transit + o.Scripts }
 
 // MemoryStats are a node's figures of memory and keys that no single shard knows.
 type MemoryStats struct {
@@ -39,6 +41,9 @@ type MemoryStats struct {
 // Overhead returns the node's overhead. It may be called from any goroutine.
 func (srv *Server) Overhead() Overhead {
 	o := Overhead{Clients: srv.clientBytes(), Backlog: srv.Memory.Backlog.Load(), Transit: srv.Env.Memory.Transit.Load()}
+	if scripts := srv.Env.Scripts; scripts != nil {
+		o.Scripts = int64(scripts.Stats().Bytes + scripts.Functions().Bytes())
+	}
 	if srv.Replicas != nil {
 		o.Downstream = srv.Replicas.BufferedBytes()
 	}
