@@ -1,6 +1,9 @@
 package gateway
 
-import "github.com/troupedb/troupe/gateway/netloop"
+import (
+	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/gateway/netloop"
+)
 
 // File descriptors are divided up when the node starts, and every listener keeps to its share. Clients get what is left,
 // which lowers maxclients if necessary. So no number of connections can take the files that the disk and peers need.
@@ -37,6 +40,7 @@ func planFiles(g *Gateway, cfg *Config, loops int) fileBudget {
 	}
 	if cfg.Cluster != nil { // each event loop has a stream to each other node, and that node's loops to this one
 		b.node += likelyPeers * (2*loops + peerFiles)
+		b.node += 3 * auth.MaxPending() // unauthenticated connections to the gossip, actor and peer ports
 	}
 	share := max(openFiles(0)/listenerPart, minListenerConns)
 	if cfg.Console.Port != 0 {

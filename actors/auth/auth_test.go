@@ -140,8 +140,8 @@ func TestIdleConnectionsDoNotLockNodesOut(t *testing.T) {
 	s := newServer(Secret{}, Peer, "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	results := make(chan error, MaxPending+1)
-	for range MaxPending + 1 {
+	results := make(chan error, MaxPending()+1)
+	for range MaxPending() + 1 {
 		_, idle := net.Pipe()
 		go func() { results <- s.Accept(ctx, idle) }()
 	}

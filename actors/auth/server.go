@@ -12,9 +12,15 @@ import (
 const (
 	// Timeout is how long a client may take to authenticate, including the TLS handshake.
 	Timeout = 5 * time.Second
-	// MaxPending is how many unauthenticated connections one port keeps open.
-	MaxPending = 128
+	// Each port may use 1/fileLimitShare of the process's file descriptors for unauthenticated connections, within
+	// these bounds.
+	fileLimitShare, minPending, maxPending = 48, 8, 128
 )
+
+// MaxPending returns how many unauthenticated connections one port keeps open. The result never changes.
+var MaxPending = sync.OnceValue(func() int {
+	return int(min(max(fileLimit()/fileLimitShare, minPending), maxPending))
+})
 
 var (
 	errTimeout = errors.New("timeout before authentication")
@@ -44,7 +50,7 @@ func (s *Server) Accept(ctx context.Context, conn net.Conn) error {
 	defer evict(nil)
 
 	s.mu.Lock()
-	if s.pending.Len() >= MaxPending {
+	if s.pending.Len() >= MaxPending() {
 		s.pending.Remove(s.pending.Front()).(context.CancelCauseFunc)(errEvicted)
 	}
 	entry := s.pending.PushBack(evict)

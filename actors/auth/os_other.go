@@ -4,6 +4,7 @@ package auth
 
 import (
 	"io/fs"
+	"math"
 	"os"
 )
 
@@ -11,3 +12,6 @@ const hasUnixPermissions = false
 
 // ownerOf returns the current user, because files have no numeric owner on this system.
 func ownerOf(fs.FileInfo) int { return os.Geteuid() }
+
+// fileLimit returns how many files the process may have open.
+func fileLimit() uint64 { return math.MaxUint64 }
