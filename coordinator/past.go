@@ -158,6 +158,7 @@ func (p *Past) Revive(n *Coordinators) {
 			all[of].Wake()
 		}
 		Unpromised(n, p.of)
+		p.committed = nil // The participants have them now, and p stays reachable for the life of the process.
 	})
 }
 

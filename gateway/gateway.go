@@ -411,6 +411,7 @@ func (g *Gateway) beat(at time.Time, n int) {
 	}
 	if n%reapEvery == 0 {
 		g.storage.checkpoint(g.Node.Env.Shards, Load(g))
+		g.storage.expireOutcomes()
 		g.storage.pruneSetAside(g.Node.Env.Where.Load())
 		g.Server.ReapIdle(now)
 		g.keeper.tick(at)

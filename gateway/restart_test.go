@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/shard/changelog"
 )
 
 // Write lets told collect a log.
@@ -241,5 +242,23 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	}
 	if saved(t, dir)["k"] != "v" {
 		t.Error("the shutdown has not saved, although there are save points")
+	}
+}
+
+func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
+	t.Parallel()
+	configs := founders(t, 1)
+	configs[0].Cluster.Dir = t.TempDir()
+	nodes, _ := together(t, configs)
+	log := nodes[0].Node.Env.Log
+	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These stand for transactions that ended long ago.
+		log.Remind(changelog.Saga{ID: id, Attempt: 1})
+	}
+	eventually(t, "the record that expires the outcomes", func() bool { return gateway.HasExpiredOutcomes(nodes[0]) })
+	nodes[0].Stop()
+	nodes, _ = together(t, configs)
+	defer nodes[0].Stop()
+	if n := gateway.RememberedOutcomes(nodes[0]); n > 0 {
+		t.Errorf("the node remembers %d transactions", n)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -41,7 +42,9 @@ type storage struct {
 	links    links
 
 	checkpoints
-	pruning atomic.Bool // pruneSetAside is at work, or has finished
+	// nextExpiry is the log position from which expireOutcomes is due again.
+	nextExpiry atomic.Uint64
+	pruning    atomic.Bool // pruneSetAside is at work, or has finished
 
 	mu    sync.Mutex
 	found *persist.Restored // what the last process has left, as far as no shard has taken it
@@ -153,6 +156,7 @@ func (s *storage) read() error {
 	if s.past, err = coordinator.NewPast(0, &found.State); err != nil {
 		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
+	found.Outcomes = nil // s.past has those that are needed.
 	if s.found.Cut > 0 {
 		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.found.Cut)
 	}
@@ -277,6 +281,31 @@ func (s *storage) checkpoint(shards []*shard.Handle, load func() uint64) {
 	if l := s.settings.Load(); s.store != nil && s.store.Due(l.Growth, l.Least) {
 		s.rewrite(shards, load)
 	}
+}
+
+const (
+	// expireOutcomesAfter is by how many bytes the log grows between two calls of changelog.Log.ExpireOutcomes. It limits
+	// the number of finished transactions that a restarted node has to remember.
+	expireOutcomesAfter = 4 << 20
+	// expiryCostFactor lengthens that interval to a multiple of what the last call wrote, which limits its overhead.
+	expiryCostFactor = 4
+)
+
+// expireOutcomes marks the outcomes of old transactions in the log on disk as obsolete, if that is due. It is called
+// about once a second.
+func (s *storage) expireOutcomes() {
+	if s.store == nil || s.store.Full() {
+		return
+	}
+	next := s.nextExpiry.Load()
+	if s.log.Last() < max(next, expireOutcomesAfter) || !s.nextExpiry.CompareAndSwap(next, math.MaxUint64) {
+		return
+	}
+	s.done.Go(func() {
+		cost := s.log.ExpireOutcomes(s.power.options.Outcomes)
+		s.log.Pass()
+		s.nextExpiry.Store(s.log.Last() + max(expireOutcomesAfter, expiryCostFactor*cost))
+	})
 }
 
 // rewrite makes checkpoints of the shards, so that the log before them is not needed any more, unless that is under way.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -13,3 +14,9 @@ func (g *Gateway) Log() *changelog.Log { return g.storage.log }
 func (g *Gateway) TakeCopy(of directory.Process) (*replay.State, error) {
 	return g.storage.partners.Take(of)
 }
+
+// RememberedOutcomes returns the number of finished transactions that a node remembers.
+func RememberedOutcomes(g *Gateway) int { return len(coordinator.Outcomes(g.sagas)) }
+
+// HasExpiredOutcomes reports whether a node has begun to expire the outcomes in its log.
+func HasExpiredOutcomes(g *Gateway) bool { return g.storage.nextExpiry.Load() != 0 }

@@ -123,6 +123,11 @@ func addForeignFlags(f *pflag.FlagSet) {
 	}
 }
 
+// keepsLog reports whether the node logs every change to disk. value returns the value of a flag.
+func keepsLog(value func(name string) string) bool {
+	return value("dir") != "" && value("appendonly") == "yes" && value("witness") != "true"
+}
+
 // conditionalFlags lists the flags that have an effect only in combination with other settings.
 var conditionalFlags = []struct {
 	names  []string
@@ -132,11 +137,27 @@ var conditionalFlags = []struct {
 }{
 	{
 		names: []string{
-			"cluster", "name", "zone", "advertise", "gossip-port", "actor-port", "stream-port", "tls-cert", "tls-key",
-			"tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops", "cluster-secret", "cluster-secret-file",
+			"cluster", "name", "zone", "gossip-port", "actor-port", "stream-port", "cluster-secret", "cluster-secret-file",
+		},
+		reason:  "the node is isolated, so it is not part of a cluster",
+		applies: func(value func(string) string) bool { return value("isolated") != "true" || keepsLog(value) },
+	},
+	{
+		names: []string{
+			"advertise", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops",
 		},
 		reason:  "the node is isolated, so it is not part of a cluster",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" },
+	},
+	{
+		names:   []string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"},
+		reason:  "appendonly is no",
+		applies: keepsLog,
+	},
+	{
+		names:   []string{"appendonly", "save", "dbfilename"},
+		reason:  "a witness stores no keys",
+		applies: func(value func(string) string) bool { return value("witness") != "true" },
 	},
 	{
 		names:   []string{"unixsocketperm"},

@@ -55,7 +55,6 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 	if err := n.configure(cmd); err != nil {
 		return err
 	}
-	notes = append(notes, n.persistenceNotes(flags)...)
 	for _, note := range append(notes, withoutEffect(flags, cfg)...) {
 		fmt.Fprintln(cmd.OutOrStdout(), note)
 	}
@@ -90,23 +89,6 @@ func (n *nodeStart) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) {
 		m.Dir, err = os.Getwd()
 	}
 	return err
-}
-
-// persistenceNotes returns a line for each persistence option that was given, but has no effect on this node.
-func (n *nodeStart) persistenceNotes(flags *pflag.FlagSet) (notes []string) {
-	names, why := []string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"}, "appendonly is no"
-	switch {
-	case n.member.Witness:
-		names, why = append(names, "appendonly", "save", "dbfilename"), "a witness stores no keys"
-	case n.member.Dir != "" && !n.cfg.Dump.NoLog:
-		return nil
-	}
-	for _, name := range names {
-		if f := flags.Lookup(name); f.Changed {
-			notes = append(notes, origin(f)+" has no effect: "+why)
-		}
-	}
-	return notes
 }
 
 // portFlags are the flags whose defaults are derived from the client port.

@@ -138,6 +138,7 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 // and links to other servers.
 var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
+	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
 	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true, "tls-replication": true}
 

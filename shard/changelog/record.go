@@ -46,6 +46,9 @@ const (
 	Incoming
 	// Arrived: all data of the move has come that an Arriving has begun. The part's epoch is its number.
 	Arrived
+	// Expired: nobody can ask any more for the outcomes that were recorded up to Record.Until, except for those that were
+	// recorded again since. It has that position (8 bytes, little endian) and no parts.
+	Expired
 	kinds
 )
 
@@ -60,6 +63,7 @@ type Record struct {
 	Kind  Kind
 	Saga  Saga   // of a prepared saga
 	About []byte // of a prepared saga, see Log.Prepare
+	Until uint64 // of an Expired record
 	End   int    // where it ends in the records
 	parts []byte
 	part  Part // memory for Parts
@@ -110,6 +114,12 @@ func Each(records []byte, f func(r *Record) error) error {
 		r.parts = records[at+headBytes : r.End]
 		if r.Kind.ofSaga() && !r.parseSaga(kind != r.Kind) {
 			return errRecord
+		}
+		if r.Kind == Expired {
+			if len(r.parts) != 8 {
+				return errRecord
+			}
+			r.Until, r.parts = binary.LittleEndian.Uint64(r.parts), nil
 		}
 		if err := f(&r); err != nil {
 			return err

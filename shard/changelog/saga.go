@@ -165,6 +165,17 @@ func (l *Log) Conclude(id Saga, commit bool) {
 // Remind records again that a saga has committed, as the record of that may be removed.
 func (l *Log) Remind(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 
+// ExpireOutcomes records that all outcomes in the log are obsolete, except for those that needed returns. Without such
+// records, a process that reads the log would have to remember every transaction in it. It returns the number of bytes
+// by which the log has grown meanwhile.
+func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
+	until := l.Last()
+	for _, id := range needed() {
+		l.Remind(id)
+	}
+	return l.write(Expired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
+}
+
 // Restore is Prepare for a saga whose record was written by an earlier process, at a position. Its changes have
 // been made again, see Shard.Begin.
 func (l *Log) Restore(id Saga, position uint64) {

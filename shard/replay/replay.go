@@ -203,6 +203,9 @@ func (r *Replay) Records(records []byte, end uint64) error {
 			return r.prepare(rec, at)
 		case changelog.Committed, changelog.Aborted:
 			return r.conclude(rec, at)
+		case changelog.Expired:
+			r.Forget(rec.Until)
+			return nil
 		}
 		return rec.Parts(func(p *changelog.Part) error { return r.part(rec.Kind, p, at) })
 	})

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/changelog"
@@ -42,5 +43,35 @@ func TestCommitAfterItsShardHasLeft(t *testing.T) {
 		if found, err := r.End(); err != nil || len(found.Outcomes) != 1 {
 			t.Errorf("partial %v: %+v, %v", partial, found, err)
 		}
+	}
+}
+
+func TestExpiredOutcomesAreNotRecovered(t *testing.T) {
+	r, log := New(nil, false), changelog.New()
+	log.Read(func(_ *changelog.Reader, records []byte, end uint64) {
+		if err := r.Records(records, end); err != nil {
+			t.Error(err)
+		}
+	})
+	for id := range uint64(1000) {
+		log.Remind(changelog.Saga{ID: id, Attempt: 1})
+	}
+	needed, concurrent, later := changelog.Saga{ID: 7, Attempt: 1}, changelog.Saga{ID: 1000, Attempt: 1}, changelog.Saga{ID: 1001, Attempt: 1}
+	log.ExpireOutcomes(func() []changelog.Saga {
+		log.Remind(concurrent) // It commits just after the list was made.
+		return []changelog.Saga{needed}
+	})
+	log.Remind(later)
+	log.Pass()
+	found, err := r.End()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []changelog.Saga
+	for _, o := range found.Outcomes {
+		got = append(got, o.Saga)
+	}
+	if want := []changelog.Saga{concurrent, needed, later}; !slices.Equal(got, want) {
+		t.Errorf("recovered %d outcomes, want %v", len(got), want)
 	}
 }
