@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -39,16 +40,19 @@ type ClusterConfig struct {
 	TLS                               *transport.TLS
 	// Isolated makes the node a cluster of its own, which is how a standalone node keeps a log and a catalog in Dir.
 	Isolated bool
+	// JoinOptions are the flags, besides --cluster and --join, that the suggested command for a new node needs.
+	JoinOptions []string
 }
 
 // member is the part of a gateway that is in a cluster.
 type member struct {
 	g *Gateway
 	*cluster.Cluster
-	streams  *net.TCPListener
-	copies   int // that it was started with, 0: it was not told
-	dir      string
-	isolated bool
+	streams     *net.TCPListener
+	joinCommand string
+	copies      int // that it was started with, 0: it was not told
+	dir         string
+	isolated    bool
 }
 
 // answerAfter is how long a node may take to join before it answers clients that it is
@@ -135,6 +139,10 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		return joinError(err)
 	}
 	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), copies: c.Copies, dir: c.Dir, isolated: c.Isolated}
+	if !c.Isolated {
+		gossipPort, _ := m.Ports()
+		g.member.joinCommand = suggest.Join(m.Directory().Cluster, c.Host, gossipPort, c.JoinOptions)
+	}
 	g.movers.decide = m
 	cfg.Shards, cfg.Streams = m.Directory().Shards(), g.member.streams
 	return nil
@@ -286,9 +294,12 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	if !st.Quorum {
 		miss(st, m.Missing())
 	}
-	st.Links = m.Links()
+	st.Links, st.JoinCommand = m.Links(), m.joinCommand
 	return st, nil
 }
+
+// JoinCommand implements session.Joinable.
+func (m *member) JoinCommand() string { return m.joinCommand }
 
 // miss puts into a status who is missing.
 func miss(st *session.ClusterStatus, gone cluster.Missing) {

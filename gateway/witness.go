@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // A witness is a member with a vote in the catalog that keeps no keys. With it two other nodes are enough: either may die, and the
@@ -53,7 +52,7 @@ func Frailty(g *Gateway) string {
 	if slices.ContainsFunc(d.Members, func(m directory.Member) bool { return m.Disk == 0 && slices.Contains(d.Voters, m.Number) }) {
 		until = "you say `troupe cluster recover`" // its vote ends with its process
 	}
-	witness := suggest.Join(d.Cluster, d.Members[0].Host, d.Members[0].GossipPort, "--witness")
+	witness := g.member.joinCommand + " --witness"
 	return g.Target().Complete(fmt.Sprintf("Two nodes cannot do without each other: if %s dies, the other one serves no keys until %s; "+
 		"start a third node, or a witness with `%s`.", needed, until, witness))
 }

@@ -117,6 +117,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	if !loopback && !m.insecure && c.TLS == nil {
 		return errKeys
 	}
+	c.JoinOptions = m.joinOptions(loopback)
 	cfg.Cluster = &c
 	if c.Isolated { // It keeps the zero Secret, which no other process can prove.
 		return nil

@@ -58,12 +58,6 @@ func filesIn(dir string) suggest.Files {
 // clientFiles returns the files with which a client on this machine connects to a node's TLS port. The paths are
 // absolute, because the reader of a log does not share the node's working directory.
 func clientFiles(cfg *gateway.Config, tlsDir string) suggest.Files {
-	absolute := func(path string) string {
-		if abs, err := filepath.Abs(path); err == nil && path != "" {
-			return abs
-		}
-		return path
-	}
 	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
 	needsCert := auth == "" || auth == "yes"
 	switch tlsDir = absolute(tlsDir); {
@@ -82,6 +76,44 @@ func clientFiles(cfg *gateway.Config, tlsDir string) suggest.Files {
 		client = "CLIENT_DIR"
 	}
 	return filesIn(client)
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
+}
+
+// joinOptions returns the flags that another node needs to be admitted to this node's cluster. A node on the same
+// machine can use this node's files. One on another machine needs its own, so it gets placeholders.
+func (m *memberFlags) joinOptions(sameMachine bool) (options []string) {
+	add := func(flag, path, placeholder string) {
+		if sameMachine && path != "" {
+			placeholder = absolute(path)
+		}
+		options = append(options, flag, placeholder)
+	}
+	if !sameMachine {
+		options = append(options, "--bind", "ADDRESS")
+	}
+	switch {
+	case m.tlsDir != "":
+		add("--tls-dir", m.tlsDir, "DIR")
+	case m.cert != "":
+		add("--tls-cert", m.cert, "CERT_FILE")
+		add("--tls-key", m.key, "KEY_FILE")
+		add("--tls-ca", m.ca, "CA_FILE")
+	case m.insecure:
+		options = append(options, "--insecure")
+	}
+	if m.tlsName != "" {
+		options = append(options, "--tls-name", m.tlsName)
+	}
+	if m.secret != "" || m.secretFile != "" || !sameMachine && m.tlsDir == "" {
+		add("--cluster-secret-file", m.secretFile, "SECRET_FILE")
+	}
+	return options
 }
 
 // completingWriter completes the suggested commands in everything that is written to it.

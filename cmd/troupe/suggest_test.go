@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -99,7 +101,7 @@ func TestSuggestedCommands(t *testing.T) {
 	commands, cures := suggestionsInSource(t)
 	t.Chdir(t.TempDir())
 	says(t, "--tls-dir troupe-tls/client", "cert")
-	ports := somePorts(t, 7)
+	ports := somePorts(t, 9)
 	var outs [3]*buffer
 	var stops [3]func()
 	for i := range outs {
@@ -148,6 +150,15 @@ func TestSuggestedCommands(t *testing.T) {
 			runSuggestion(t, strings.Trim(target.Complete("`"+line+"`"), "`"))
 		}
 	}
+
+	out, _ := paste(t, status+" --json")
+	var st session.ClusterStatus
+	if err := json.Unmarshal([]byte(out), &st); err != nil {
+		t.Fatal(err)
+	}
+	background(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
+		strings.TrimPrefix(st.JoinCommand, "troupe"), ports[7], ports[8])
+	awaitOutput(t, status, "\njoined ")
 }
 
 func awaitOutput(t *testing.T, line, want string) {

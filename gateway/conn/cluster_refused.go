@@ -2,7 +2,6 @@ package conn
 
 import (
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -26,14 +25,12 @@ func refusal(why reply.Error) session.LocalHandler {
 
 // refuseMeet answers CLUSTER MEET with the command that adds a node to this cluster.
 func refuseMeet(s *session.Session, r *session.LocalCall) {
-	d := s.Server.Env.Where.Load()
-	me := d.Me()
-	if s.Server.Cluster == nil || me == nil {
-		r.Out.Error("ERR a node joins when it is started, and only if neither node runs with --isolated")
+	c, ok := s.Server.Cluster.(session.Joinable)
+	if !ok || c.JoinCommand() == "" {
+		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")
 		return
 	}
-	join := suggest.Join(d.Cluster, me.Host, me.GossipPort)
-	r.Out.Error(reply.Error("ERR a node joins when it is started: start it with `" + join + "`"))
+	r.Out.Error(reply.Error("ERR a node joins when it is started: start it with `" + c.JoinCommand() + "`"))
 }
 
 var clusterAddslotsRow = command.Row{

@@ -43,7 +43,7 @@ type shellCommands struct {
 }
 
 func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
-	c := shellCommands{Connect: t.RedisCLI(), Join: health.JoinCommand(st), Preview: t.Troupe("cluster rebalance --dry-run")}
+	c := shellCommands{Connect: t.RedisCLI(), Join: st.JoinCommand, Preview: t.Troupe("cluster rebalance --dry-run")}
 	if !t.TLS && t.Socket == "" { // The benchmark speaks plain TCP only.
 		c.Bench = t.Troupe("bench --peer")
 	}

@@ -110,15 +110,6 @@ func (f *Finding) suggestForget(does string, n *session.NodeStatus) (sentence st
 	return ""
 }
 
-// JoinCommand returns the command line that adds a node to the cluster, or "" if the node is isolated.
-func JoinCommand(st *session.ClusterStatus, options ...string) string {
-	self := st.Node(st.Self)
-	if self == nil || self.GossipPort == 0 {
-		return ""
-	}
-	return suggest.Join(st.Name, self.Host, self.GossipPort, options...)
-}
-
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
 	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
@@ -323,7 +314,7 @@ func well(c *Cluster) Finding {
 			shards, nodes, nodes, Called(needed(st)))
 	case needed(st) != nil:
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or a witness with `%s`, and any may stop.",
-			shards, nodes, nodes, Called(needed(st)), JoinCommand(st, "--witness"))
+			shards, nodes, nodes, Called(needed(st)), st.JoinCommand+" --witness")
 	default:
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
 	}

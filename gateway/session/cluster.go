@@ -129,6 +129,8 @@ type ClusterStatus struct {
 	Moves   []MoveStatus   `json:"moves"`
 	Planned []PlannedMove  `json:"planned"` // what a rebalance would move beyond Moves
 	Links   []Link         `json:"links"`   // of the node that answers
+	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node is isolated.
+	JoinCommand string `json:"join_command"`
 	// Losses are the losses of data that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
 	CopiesStatus
@@ -148,6 +150,9 @@ type LossStatus struct {
 func LossStatusOf(l directory.Loss) LossStatus {
 	return LossStatus{ID: l.ID, Kind: l.Kind.String(), At: l.At, Node: l.Node, Shards: l.Shards, Keys: l.Keys}
 }
+
+// Joinable is a Cluster that knows ClusterStatus.JoinCommand.
+type Joinable interface{ JoinCommand() string }
 
 // LossAcknowledger is a Cluster that records losses of data.
 type LossAcknowledger interface {

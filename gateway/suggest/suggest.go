@@ -145,14 +145,10 @@ func (e *completedError) Error() string { return e.text }
 func (e *completedError) Unwrap() error { return e.cause }
 
 // Join returns the command line that starts a node and adds it to a cluster, through the member that gossips at
-// host and gossipPort. Unless that member is on the loopback interface, the command has placeholders for the new
-// node's own address and certificates.
-func Join(cluster, host string, gossipPort int, options ...string) string {
-	options = append(options, "--cluster", cluster, "--join", net.JoinHostPort(host, strconv.Itoa(gossipPort)))
-	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		options = append(options, "--bind", "ADDRESS", "--tls-dir", "DIR")
-	}
-	return appendQuoted("troupe", options)
+// host and gossipPort. The options are those that the new node needs to be admitted.
+func Join(cluster, host string, gossipPort int, options []string) string {
+	seed := net.JoinHostPort(host, strconv.Itoa(gossipPort))
+	return appendQuoted("troupe", append([]string{"--cluster", cluster, "--join", seed}, options...))
 }
 
 func appendQuoted(line string, args []string) string {
