@@ -136,15 +136,14 @@ var conditionalFlags = []struct {
 	applies func(value func(name string) string) bool
 }{
 	{
-		names: []string{
-			"cluster", "name", "zone", "gossip-port", "actor-port", "stream-port", "cluster-secret", "cluster-secret-file",
-		},
+		names:   []string{"cluster", "name", "zone", "gossip-port", "actor-port", "stream-port"},
 		reason:  "the node is isolated, so it is not part of a cluster",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" || keepsLog(value) },
 	},
 	{
 		names: []string{
 			"advertise", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops",
+			"cluster-secret", "cluster-secret-file",
 		},
 		reason:  "the node is isolated, so it is not part of a cluster",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" },
