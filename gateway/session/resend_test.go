@@ -17,6 +17,8 @@ type lossyProxy struct {
 	lose atomic.Pointer[string]
 	// stall is a text. The next request that contains it is delivered, but nothing else on its connection is.
 	stall atomic.Pointer[string]
+	// partitioned closes every connection as soon as it carries a request.
+	partitioned atomic.Bool
 }
 
 // newProxiedTroupe starts n nodes, each behind a proxy.
@@ -62,7 +64,7 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 		defer server.Close()
 		for buf := make([]byte, 64<<10); ; {
 			n, err := client.Read(buf)
-			if err != nil {
+			if err != nil || p.partitioned.Load() {
 				return
 			}
 			if !stalled.Load() {

@@ -52,11 +52,11 @@ func TestFailedWatchFailsExec(t *testing.T) {
 // A command that needs every node fails if one does not respond, instead of answering for the others alone.
 func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 	t.Parallel()
-	tr := newTroupe(t, 2, false)
+	tr, proxies := newProxiedTroupe(t, 2)
 	c := tr.dial(0)
 	remoteClient := strings.TrimPrefix(tr.dial(1).do("CLIENT", "ID"), ":")
+	proxies[1].partitioned.Store(true)
 	tr.nodes[0].Server.Streams.Suspect(2, true)
-	tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Server.Streams.Reachable(2) })
 	for _, command := range []string{
 		"KEYS *", "SCAN 0 COUNT 1000", "DBSIZE", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "SWAPDB 0 1",
 		"SCRIPT FLUSH", "SCRIPT KILL", "SCRIPT EXISTS " + strings.Repeat("0", 40), "FUNCTION STATS",
