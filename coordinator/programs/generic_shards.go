@@ -1,8 +1,6 @@
 package programs
 
 import (
-	"bytes"
-	"math"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -15,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // The programs over all shards.
@@ -477,28 +474,3 @@ func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
 	}
 	return o, true
 }
-
-// parseCursor reads a cursor as C's strtoul does, which takes a sign.
-func parseCursor(arg []byte) (cursor uint64, ok bool) {
-	digits := bytes.TrimPrefix(arg, []byte{'+'})
-	negative := len(digits) == len(arg) && len(arg) > 0 && arg[0] == '-'
-	if negative {
-		digits = arg[1:]
-	}
-	if len(arg) > 0 && len(digits) == 0 {
-		return 0, false
-	}
-	for _, d := range digits {
-		if d < '0' || d > '9' || cursor > (math.MaxUint64-uint64(d-'0'))/10 {
-			return 0, false
-		}
-		cursor = cursor*10 + uint64(d-'0')
-	}
-	if negative {
-		cursor = -cursor
-	}
-	return cursor, true
-}
-
-// Cursors of SCAN must stay below 2^53: some clients keep them as doubles.
-const _ = uint64(1<<53) - uint64(slot.Count)<<data.ScanBits
