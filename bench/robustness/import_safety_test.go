@@ -75,6 +75,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 		"ends too early": whole[:len(whole)/2],
 		"checksum":       bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
 		"does not have":  append(bytes.Clone(whole), wire.Command([]byte("JSON.SET"), []byte("k"))...),
+		"are distinct":   bytes.Repeat(whole, 2),
 		"WRONGTYPE":      append(bytes.Clone(whole), wire.Command([]byte("LPOP"), []byte("key:1"))...),
 	} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {

@@ -29,7 +29,7 @@ const (
 	maxExamples    = 10
 	maxDifferences = 1000
 	// checkBatch is how many probes share a round trip.
-	checkBatch = 100
+	checkBatch = 500
 	// exactAttempts is how often an exact read must differ. One is not enough, because the read itself can make the
 	// source delete a key that has expired.
 	exactAttempts = 3

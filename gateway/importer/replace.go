@@ -9,11 +9,14 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/rdb"
 )
 
@@ -126,7 +129,40 @@ func (j *job) emptyAndFill(ctx context.Context, fill func() error) error {
 	if err := j.empty(nil); err != nil {
 		return err
 	}
-	return fill()
+	if err := fill(); err != nil {
+		return err
+	}
+	return j.confirmKeyCount()
+}
+
+// confirmKeyCount fails unless the cluster has as many keys as were loaded. It has fewer if a key appears twice in a
+// file, or in two files or masters, because one value has then overwritten the other.
+func (j *job) confirmKeyCount() error {
+	loaded := j.report()
+	if loaded.Applied > 0 { // commands of an AOF have added and removed keys
+		return nil
+	}
+	conn, err := j.Connect(session.OpenMaster(j.Server, "import:0"))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	var requests [][]request
+	for db := range keyspace.Databases {
+		requests = append(requests, []request{{"SELECT", strconv.Itoa(db)}, {"DBSIZE"}})
+	}
+	replies, err := (&client{wire.Over(conn), "this cluster"}).doGroups(requests)
+	if err != nil {
+		return err
+	}
+	var keys int64
+	for _, r := range replies {
+		keys += integer(r[1])
+	}
+	if keys != loaded.Keys {
+		return fatal{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
+	}
+	return nil
 }
 
 // empty removes all keys, and replaces the function libraries by the given ones.
