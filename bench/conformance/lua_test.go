@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"strconv"
 	"testing"
@@ -65,6 +66,7 @@ var luaRegressions = []string{
 	`return #setmetatable({1}, {__len = function() return 5 end}), '1' + setmetatable({}, {__add = rawequal})`,
 	`return select(2, pcall(error, 12)), select(2, pcall(function() error(12) end)), 1e999, 0xffffffffffffffffff`,
 	`local seen = {} seen[19539220] = 1 seen[60000000] = 2 return seen, tonumber('1\0')`,
+	`return ('%c'):format(-2147483649), tostring(math.cos(2 ^ 63)), tostring(math.sin(1e300))`,
 	`local function f(...) local function g() arg = arg.n end g() return arg end return f(1, 2)`,
 }
 
@@ -78,8 +80,12 @@ func TestLuaDifferential(t *testing.T) {
 	}
 	t.Setenv("LC_ALL", "C") // Redis compares strings in the order of its locale.
 	var clients []*redis.Client
-	for _, server := range []*target.Server{target.StartRedis(t), target.Start(t, configurations[0].troupe)} {
-		c := redis.NewClient(&redis.Options{Addr: server.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
+	troupe := os.Getenv(targetEnv)
+	if troupe == "" {
+		troupe = target.Start(t, configurations[0].troupe).Addr
+	}
+	for _, addr := range []string{target.StartRedis(t).Addr, troupe} {
+		c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
 		defer c.Close()
 		clients = append(clients, c)
 	}

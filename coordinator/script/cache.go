@@ -41,11 +41,23 @@ type entry struct {
 
 func (s *entry) size() int { return len(s.body) + entryOverhead }
 
+// compiledCode returns nil if s is nil or has not been compiled.
+func (s *entry) compiledCode() *compiled {
+	if s == nil {
+		return nil
+	}
+	return s.code.Load()
+}
+
 // Cache holds the scripts that a node knows. It is safe for concurrent use, and its zero value is empty.
 type Cache struct {
 	// last is the script that was found last, which is usually also the next one. It is only written under mu, so a
 	// script that has been removed cannot come back.
 	last atomic.Pointer[entry]
+
+	// compiling is held from a miss on a long script until its code is cached, so that concurrent requests for the
+	// same script compile it only once. An event loop never waits for it.
+	compiling sync.Mutex
 
 	mu        sync.RWMutex
 	bySHA     map[string]*entry
@@ -300,15 +312,25 @@ func (c *Cache) codeOf(req *Request) (*compiled, error) {
 	} else if s = c.findSHA(req.SHA); s == nil {
 		return nil, reply.ErrNoScript
 	}
+	if code := s.compiledCode(); code != nil {
+		return code, nil
+	}
 	size := len(req.Body)
 	if s != nil {
-		if code := s.code.Load(); code != nil {
-			return code, nil
-		}
 		size = len(s.body)
 	}
 	if err := req.mayCompile(size); err != nil {
 		return nil, err
+	}
+	if size > maxInlineCompile {
+		c.compiling.Lock()
+		defer c.compiling.Unlock()
+		if s == nil {
+			s = c.findBody(req.Body)
+		}
+		if code := s.compiledCode(); code != nil {
+			return code, nil
+		}
 	}
 	generation := c.Generation()
 	if s == nil {

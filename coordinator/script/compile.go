@@ -19,7 +19,7 @@ const (
 	// MaxScriptBytes bounds the text of a script, a library or a chunk of loadstring.
 	MaxScriptBytes = 12 << 20
 	// maxTokens bounds the tokens of such a text. The time and the memory that compiling takes are proportional to
-	// them: at this limit, about half a second and 100 MB.
+	// them: at this limit, about a second and 100 MB.
 	maxTokens = 500_000
 	// maxDebuggedTokens is maxTokens for the debugger, which adds a call with all local variables to every statement.
 	maxDebuggedTokens = 30_000

@@ -52,6 +52,7 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 		megabyte + "s:find('[' .. s:gsub('a', 'b', 1e5):sub(1, 1e5) .. ']')",
 		megabyte + "local t = {} for i = 1, 100 do t[i] = s end return t",
 		megabyte + "local t = {} for i = 1, 100 do t[i] = s end redis.call('rpush', 'k', unpack(t))",
+		megabyte + "s:find(s:sub(1, 5e5) .. 'b', 1, true)",
 		megabyte + "struct.size(s:gsub('a', 'b'))",
 		"cjson.encode_sparse_array(false, 0) cjson.encode({[2e9] = 1})",
 		"local t = {[1e5] = 1} local u = {} for i = 1, 1000 do u[i] = t end cmsgpack.pack(u)",
@@ -159,5 +160,22 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 	}
 	if _, err := e.Load(body(0)); err != nil {
 		t.Errorf("SCRIPT LOAD of a loaded script: %v", err)
+	}
+}
+
+func TestLibrariesShareABudget(t *testing.T) {
+	e, code := New(Options{}), libraryOf("for i = 1, 6000 do end", "return 1")
+	if _, err := e.readLibraries([]string{code}, 10_000); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.readLibraries([]string{code, code}, 10_000); err != errLoadTimeout {
+		t.Errorf("two libraries that together exceed the budget: %v", err)
+	}
+}
+
+func TestFindLongNeedle(t *testing.T) {
+	const body = "local a = string.rep('a', 100) return {(a .. a .. 'b'):find(a .. 'b', 1, true), a:find(a .. 'b') or 0}"
+	if got := eval(t, New(Options{}), body, Request{}); got != "*2\r\n:101\r\n:0\r\n" {
+		t.Errorf("got %q", got)
 	}
 }

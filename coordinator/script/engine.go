@@ -95,5 +95,9 @@ func (e *Engine) resolve(req *Request) (*compiled, error) {
 	if err := req.mayCompile(len(l.Code)); err != nil {
 		return nil, err
 	}
+	if len(l.Code) > maxInlineCompile {
+		e.compiling.Lock()
+		defer e.compiling.Unlock()
+	}
 	return l.compile()
 }

@@ -1,6 +1,10 @@
 package script
 
-import "math"
+import (
+	"math"
+	"math/big"
+	"sync"
+)
 
 // Redis calls the C library for the functions of Lua's math table, and its results are almost always correctly
 // rounded. Go's are often not: math.Log10(1000) is less than 3, and math.Pow(10, 308) is off by several units in the
@@ -227,22 +231,47 @@ func luaSqrt(x float64) float64 {
 	return math.Sqrt(x)
 }
 
-// sinCos returns the sine and the cosine of x. It reduces the argument more precisely than Go does, which loses digits
-// near the multiples of pi/2.
-func sinCos(x float64) (sin, cos float64) {
+// piBits is the precision with which the largest number can still be reduced modulo pi/2.
+const piBits = 1280
+
+// halfPi returns pi/2 with piBits bits, by the series of k! / (1 * 3 * ... * (2k+1)).
+var halfPi = sync.OnceValue(func() *big.Float {
+	sum, term := new(big.Float).SetPrec(piBits), big.NewFloat(1).SetPrec(piBits)
+	for k := 1.0; k < piBits; k++ {
+		sum.Add(sum, term)
+		term.Quo(term.Mul(term, big.NewFloat(k)), big.NewFloat(2*k+1))
+	}
+	return sum
+})
+
+// reduceAngle splits a finite angle into the nearest multiple of pi/2, of which it returns the last two bits, and a
+// remainder. Go's own reduction loses digits near those multiples.
+func reduceAngle(x float64) (quarters int64, remainder wide) {
 	const first, second = 0x1.921fb54442d18p0, 0x1.1a62633145c07p-54
 	const third = math.Pi/2 - first - second
-	switch a := math.Abs(x); {
+	if math.Abs(x) < 1<<45 {
+		k := math.Round(x / first)
+		return int64(k) & 3, wide{hi: math.FMA(-k, first, x)}.add(wide{second, third}.mul(wide{hi: -k}))
+	}
+	r := new(big.Float).Quo(big.NewFloat(x), halfPi())
+	k, _ := new(big.Float).Add(r, big.NewFloat(math.Copysign(0.5, x))).Int(nil)
+	remainder.hi, _ = r.Mul(r.Sub(r, new(big.Float).SetInt(k)), halfPi()).Float64()
+	remainder.lo, _ = r.Sub(r, big.NewFloat(remainder.hi)).Float64()
+	return k.And(k, big.NewInt(3)).Int64(), remainder
+}
+
+// sinCos returns the sine and the cosine of x.
+func sinCos(x float64) (sin, cos float64) {
+	switch {
 	case !isFinite(x):
 		return negativeNaN, negativeNaN
-	case a < math.Pi/4 || a > 1<<45:
+	case math.Abs(x) < math.Pi/4:
 		return math.Sincos(x)
 	}
-	k := math.Round(x / first)
-	r := wide{hi: math.FMA(-k, first, x)}.add(wide{second, third}.mul(wide{hi: -k}))
+	quarters, r := reduceAngle(x)
 	sin, cos = math.Sincos(r.hi)
 	sin, cos = sin+r.lo*cos, cos-r.lo*sin
-	for range int64(k) & 3 {
+	for range quarters {
 		sin, cos = cos, -sin
 	}
 	return sin, cos

@@ -2,6 +2,7 @@ package script
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -36,12 +37,21 @@ func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 	}
 }
 
-// ReadLibraries is ReadLibrary for all libraries of a file or a payload.
+// ReadLibraries is ReadLibrary for all libraries of a file.
 func (e *Engine) ReadLibraries(codes []string) (*Functions, error) {
+	return e.readLibraries(codes, math.MaxInt64)
+}
+
+// RestoreLibraries is ReadLibraries for a client's payload, whose libraries share one budget of instructions.
+func (e *Engine) RestoreLibraries(codes []string) (*Functions, error) {
+	return e.readLibraries(codes, restoreSteps)
+}
+
+func (e *Engine) readLibraries(codes []string, budget int64) (*Functions, error) {
 	libraries := make([]*Library, len(codes))
 	for i, code := range codes {
 		var err error
-		if libraries[i], err = e.ReadLibrary(code); err != nil {
+		if libraries[i], err = e.readLibrary(code, &budget); err != nil {
 			return nil, err
 		}
 	}

@@ -97,8 +97,10 @@ func (m *vm) convert(L *lua.LState, out []byte, d directive, arg int) []byte {
 	switch d.verb {
 	case 'c':
 		d.zero = false
-		c := byte(truncate(m.checkNumber(L, arg)))
-		if c == 0 { // C prints up to the terminator
+		n := truncate(m.checkNumber(L, arg))
+		c := byte(n)
+		if c == 0 || n != int64(int32(n)) { // What does not fit a C int becomes the smallest one, which ends in 0.
+			// C prints up to the terminator.
 			return pad(out, d, "", strings.Repeat(" ", max(d.width-1, 0)))[:len(out)+widthBefore(d)]
 		}
 		return pad(out, d, "", string([]byte{c}))

@@ -136,13 +136,29 @@ func (m *vm) strSub(L *lua.LState) int {
 	return 1
 }
 
+// index is strings.Index that counts its work. It searches only for a prefix of a long needle, because crafted input
+// can make strings.Index compare the whole needle at every position, and that call cannot be interrupted.
+func (m *vm) index(L *lua.LState, s, needle string) int {
+	prefix := needle[:min(len(needle), bytesPerWork)]
+	for at := 0; ; at++ {
+		i := strings.Index(s[at:], prefix)
+		if i < 0 {
+			m.work(L, (len(s)-at)/bytesPerWork)
+			return -1
+		}
+		m.work(L, 1+(i+len(needle))/bytesPerWork)
+		if at += i; strings.HasPrefix(s[at:], needle) {
+			return at
+		}
+	}
+}
+
 // strSearch is string.find and string.match.
 func (m *vm) strSearch(L *lua.LState, find bool) int {
 	s, pat := m.checkString(L, 1), m.checkString(L, 2)
 	at := min(max(relative(m.optPosition(L, 3, 1), len(s))-1, 0), len(s))
 	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(cString(pat), "^$*+?.([%-")) {
-		m.work(L, (len(s)-at)>>10)
-		i := strings.Index(s[at:], pat)
+		i := m.index(L, s[at:], pat)
 		if i < 0 {
 			L.Push(lua.LNil)
 			return 1

@@ -39,9 +39,12 @@ func NewLibrary(name, code string, functions []Function) *Library {
 
 // compile compiles the library and keeps the result. The error is a reply.Error.
 func (l *Library) compile() (*compiled, error) {
+	if code := l.code.Load(); code != nil {
+		return code, nil
+	}
 	code, err := compileLibrary(l.Code, libraryChunk)
-	if err == nil && !l.code.CompareAndSwap(nil, code) {
-		code = l.code.Load()
+	if err == nil {
+		l.code.Store(code)
 	}
 	return code, err
 }
@@ -50,12 +53,24 @@ func (l *Library) compile() (*compiled, error) {
 // second; this is about as much, and the same on every node.
 const loadSteps = 20_000_000
 
+// restoreSteps is loadSteps for all libraries of one FUNCTION RESTORE together.
+const restoreSteps = 5 * loadSteps
+
 const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
 
 const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
 // ReadLibrary runs the code of a library to learn its functions, which may take half a second. The error is a reply.Error.
 func (e *Engine) ReadLibrary(code string) (*Library, error) {
+	budget := int64(loadSteps)
+	return e.readLibrary(code, &budget)
+}
+
+// readLibrary is ReadLibrary within a budget of instructions, from which it subtracts those that it uses.
+func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
+	if *budget <= 0 {
+		return nil, errLoadTimeout
+	}
 	name, err := LibraryName(code)
 	if err != nil {
 		return nil, err
@@ -66,9 +81,10 @@ func (e *Engine) ReadLibrary(code string) (*Library, error) {
 	}
 	m, pool := e.interpreter(true)
 	defer pool.give(m)
-	m.begin(&Request{MaxSteps: loadSteps, OutOfSteps: errLoadTimeout}, c)
+	m.begin(&Request{MaxSteps: uint64(min(loadSteps, *budget)), OutOfSteps: errLoadTimeout}, c)
 	defer m.finish()
 	r, err := m.host.load(c)
+	*budget -= int64(m.steps)
 	switch {
 	case isAbort(m.ended):
 		return nil, errLoadTimeout

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
@@ -94,7 +95,7 @@ func (r *result) table(t *lua.LTable, depth int) bool {
 		return true
 	}
 	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
-		r.out.Double(float64(n))
+		r.double(float64(n))
 		return true
 	}
 	if s, ok := t.RawGetString("big_number").(lua.LString); ok {
@@ -111,6 +112,18 @@ func (r *result) table(t *lua.LTable, depth int) bool {
 		return r.set(r.m.reading(inner), depth)
 	}
 	return r.array(t, depth)
+}
+
+// double appends {double=}. Redis 7.0 shows the sign of NaN.
+func (r *result) double(f float64) {
+	switch {
+	case f == f || !math.Signbit(f):
+		r.out.Double(f)
+	case r.out.Proto == reply.RESP3:
+		r.out.Raw([]byte(",-nan\r\n"))
+	default:
+		r.out.BulkString("-nan")
+	}
 }
 
 // verbatim appends {format=, string=}; Redis pads or cuts the format to three

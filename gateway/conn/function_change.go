@@ -62,7 +62,7 @@ func payloadReader(srv *session.Server, payload []byte) libraryReader {
 		if size > catalog.MaxLibraryBytes {
 			return nil, errLibrariesFull
 		}
-		return srv.Env.Scripts.ReadLibraries(codes)
+		return srv.Env.Scripts.RestoreLibraries(codes)
 	})
 }
 
