@@ -135,7 +135,8 @@ var luaRules = splitProductions(map[string]string{
 	"test": `<name> | <term> <compare> <term> | <term> <compare> <term> | not (<test>) | (<test> and <test>)
 		(<test> or <test>) | true | false | nil | f(<expr>)`,
 	"expr": `<term> | <term> | <term> | <test> | ... | (...) | f(<<expr>>) | t:m(<<expr>>) | {<<expr>>}
-		{<expr>, k = <expr>} | {[<term>] = <expr>} | <term> .. 'x' .. <term> | (<expr> or <expr>) | (<expr> and <expr>)`,
+		{<expr>, k = <expr>} | {[<term>] = <expr>} | (<term> .. 'x' .. <term>):sub(1, 20)
+		(<expr> or <expr>) | (<expr> and <expr>)`,
 })
 
 func splitProductions(rules map[string]string) map[string][]string {

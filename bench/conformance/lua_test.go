@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -22,23 +23,26 @@ var (
 
 // luaHarness surrounds a case. It calls the case in protected mode and describes each result exactly: numbers with 17
 // digits and their sign, and tables with sorted keys, because Lua does not define their order. Error messages are
-// compared by coordinator/script's tests; here it only matters whether a case fails.
+// compared by coordinator/script's tests; here it only matters whether a case fails. The depth is limited because a
+// program can build a table whose description is exponentially long.
 const luaHarness = `local function case(...) %s
 end
-local function show(v)
+local function show(v, depth)
 	if type(v) == 'number' then return string.format('%%.17g', v) end
 	if type(v) == 'string' then return '"' .. v end
 	if type(v) == 'boolean' then return tostring(v) end
-	if type(v) ~= 'table' then return type(v) end
+	if type(v) ~= 'table' or depth > 5 then return type(v) end
 	local fields = {}
-	for key, value in pairs(v) do fields[#fields + 1] = show(key) .. '=' .. show(value) end
+	for key, value in pairs(v) do
+		fields[#fields + 1] = show(key, depth + 1) .. '=' .. show(value, depth + 1)
+	end
 	table.sort(fields)
 	return '{' .. table.concat(fields, ', ') .. '}'
 end
 local function report(ok, ...)
 	if not ok then return {'error'} end
 	local results = {}
-	for i = 1, select('#', ...) do results[i] = show((select(i, ...))) end
+	for i = 1, select('#', ...) do results[i] = show(select(i, ...), 1) end
 	return results
 end
 return report(pcall(case, 1, 'two', nil, 4))`
@@ -67,6 +71,7 @@ var luaRegressions = []string{
 	`return select(2, pcall(error, 12)), select(2, pcall(function() error(12) end)), 1e999, 0xffffffffffffffffff`,
 	`local seen = {} seen[19539220] = 1 seen[60000000] = 2 return seen, tonumber('1\0')`,
 	`return ('%c'):format(-2147483649), tostring(math.cos(2 ^ 63)), tostring(math.sin(1e300))`,
+	`return struct.unpack('<i9', '\223abcdefgh'), struct.unpack('<fc0', struct.pack('<f', 1e30))`,
 	`local function f(...) local function g() arg = arg.n end g() return arg end return f(1, 2)`,
 }
 
@@ -85,7 +90,7 @@ func TestLuaDifferential(t *testing.T) {
 		troupe = target.Start(t, configurations[0].troupe).Addr
 	}
 	for _, addr := range []string{target.StartRedis(t).Addr, troupe} {
-		c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
+		c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: 2 * time.Minute})
 		defer c.Close()
 		clients = append(clients, c)
 	}

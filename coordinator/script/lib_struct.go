@@ -192,8 +192,9 @@ func (f *layout) getInt(b []byte, signed bool) float64 {
 	if !signed {
 		return float64(u)
 	}
-	if unused := 64 - 8*len(b); unused > 0 {
-		return float64(int64(u<<unused) >> unused)
+	// For more than 8 bytes the original's shift count wraps around, as it does here.
+	if sign := ^uint64(0) << ((8*len(b) - 1) & 63); u&sign != 0 {
+		u |= sign
 	}
 	return float64(int64(u))
 }
@@ -273,7 +274,7 @@ func (m *vm) takeSize(L *lua.LState, out []lua.LValue) ([]lua.LValue, int) {
 	if !ok {
 		m.fail(L, 1, "format 'c0' needs a previous size")
 	}
-	size := truncate(f)
+	size := int64(unsignedOf(f))
 	if size < 0 {
 		m.argError(L, 2, "data string too short")
 	}
