@@ -29,6 +29,15 @@ func Commands() []saga.Command {
 // always is Command.Shares of programs that only read.
 func always([][]byte) bool { return true }
 
+// holdReplyForSave makes the reply to FLUSHALL wait until the snapshot files no longer hold the deleted keys.
+func holdReplyForSave(t *saga.Tx) {
+	if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Row == &flushallRow {
+		if beforeReply := flushed(t.Call); beforeReply != nil {
+			t.HoldReply(beforeReply)
+		}
+	}
+}
+
 // emptied tells clients, once the saga is committed, that databases were emptied or exchanged.
 func emptied(t *saga.Tx) {
 	if f := t.Env().Emptied; f != nil {

@@ -159,11 +159,7 @@ func flush(step string) saga.Program {
 			t.Out.Error(reply.ErrSyntax)
 			return
 		}
-		if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Row == &flushallRow {
-			if beforeReply := flushed(t.Call); beforeReply != nil {
-				t.HoldReply(beforeReply)
-			}
-		}
+		holdReplyForSave(t)
 		doAll(t, step)
 		emptied(t)
 		t.Out.OK()
