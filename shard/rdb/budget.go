@@ -6,7 +6,8 @@ import "errors"
 // its fields in every entry and the name of a group in every pending entry. These factors multiply, so they are not
 // limited one by one. Everything that a value expands to is charged to one budget.
 const (
-	// A value may expand to maxExpansion times its encoded size plus freeExpansion bytes, whatever memory is available.
+	// A RESTORE payload may expand to maxExpansion times its size plus freeExpansion bytes, whatever memory is available.
+	// Files are exempt, because a node must always be able to load the snapshot that it wrote.
 	maxExpansion  = 512
 	freeExpansion = 8 << 20
 
@@ -41,7 +42,7 @@ func (s *source) charge(expanded, stored int) bool {
 	}
 	b.expanded += int64(expanded)
 	b.stored += int64(stored)
-	if b.expanded > freeExpansion+maxExpansion*(s.offset()-b.start) {
+	if b.atomic && b.expanded > freeExpansion+maxExpansion*(s.offset()-b.start) {
 		s.fail("%w", errExpansion)
 	}
 	return s.affords(0)

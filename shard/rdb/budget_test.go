@@ -89,6 +89,9 @@ func TestOneBudgetPerValue(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s as a payload: got %v, want %v", name, err, c.want)
 		}
+		if c.want == errExpansion { // Ordinary commands can create such a value, so its snapshot must load.
+			c.want = nil
+		}
 		if _, err = readFile("REDIS0004"+string(c.value[:1])+"\x01k"+string(c.value[1:])+"\xff", c.limit); !errors.Is(err, c.want) {
 			t.Errorf("%s in a file: got %v, want %v", name, err, c.want)
 		}
