@@ -81,9 +81,10 @@ func readConfig(flags *pflag.FlagSet, cfg *gateway.Config, path string) (notes [
 		return nil, err
 	}
 	for _, d := range directives {
-		if closest := foreignValues[cmp.Or(directiveAliases[d.Name], d.Name)][strings.ToLower(d.Value())]; closest != "" {
-			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %s", d.Where(), d.Name, d.Value(), closest))
-			d.Args = []string{closest}
+		if closest := closestArgs(d.Name, d.Args); !slices.Equal(closest, d.Args) {
+			given := d.Value()
+			d.Args = closest
+			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %q", d.Where(), d.Name, given, d.Value()))
 		}
 		if err := setDirective(flags, &d); err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", d.Where(), terminal.Quote(d.Name), err) // its value may be a secret

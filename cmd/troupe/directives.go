@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -97,6 +98,26 @@ var foreignValues = map[string]map[string]string{
 	"log-level":          {"nothing": "warning"},
 	"log-format":         {"legacy": "text", "logfmt": "text"},
 	"repl-diskless-load": {"flush-before-load": "disabled", "flushdb": "disabled"},
+	"maxmemory-policy":   {"allkeys-lrm": "allkeys-lru", "volatile-lrm": "volatile-lru"},
+	// A node always hands its shards over before it stops, which is what these two options ask of Valkey.
+	"shutdown-on-sigint":  {"safe": "default", "failover": "default"},
+	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
+}
+
+// foreignEventClasses are the letters of notify-keyspace-events that Redis added after 7.0.
+const foreignEventClasses = "ocaSTIV"
+
+// closestArgs returns the arguments of a directive with foreign values replaced by the closest supported ones.
+func closestArgs(name string, args []string) []string {
+	closest := make([]string, len(args))
+	for i, arg := range args {
+		closest[i] = cmp.Or(foreignValues[cmp.Or(directiveAliases[name], name)][strings.ToLower(arg)], arg)
+		if name == "notify-keyspace-events" {
+			isForeign := func(class rune) bool { return strings.ContainsRune(foreignEventClasses, class) }
+			closest[i] = strings.Join(strings.FieldsFunc(arg, isForeign), "")
+		}
+	}
+	return closest
 }
 
 // foreignFlag is the value of a flag in foreignDirectives.

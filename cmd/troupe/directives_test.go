@@ -46,3 +46,15 @@ func TestBootstrapOptions(t *testing.T) {
 		t.Errorf("the first node reports an option as ineffective:\n%s", first)
 	}
 }
+
+func TestForeignValuesAreReplacedAndReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const text = "maxmemory-policy allkeys-lrm\nnotify-keyspace-events KEgoc\nshutdown-on-sigterm safe nosave\n"
+	if err := os.WriteFile("server.conf", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, _ := background(t, "server.conf --isolated --console-port 0 --port %d", portsInARow(t, 1))
+	for _, want := range []string{`using "allkeys-lru"`, `using "KEg"`, `using "default nosave"`, "Connect:"} {
+		out.await(t, want)
+	}
+}
