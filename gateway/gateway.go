@@ -360,6 +360,9 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 	if g.at.plain.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
 		c.Port = 0
 	}
+	if cfg.Cluster != nil {
+		c.Secret = cfg.Cluster.Secret
+	}
 	c.CertEnds, c.MaxConns = g.at.certEnds(cfg.Cluster), g.files.console
 	g.console, err = console.Start(c)
 	return err

@@ -32,6 +32,7 @@ const (
 	Gossip           Purpose = "gossip connection"
 	Control          Purpose = "control connection"
 	Peer             Purpose = "peer connection" // includes replication links, which use the same port
+	ConsoleTokens    Purpose = "console tokens"
 )
 
 // Secret is a cluster secret. The zero value is a random secret that is private to this process, so a node that was

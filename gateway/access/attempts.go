@@ -43,31 +43,48 @@ func source(remote string) netip.Prefix {
 func (a *Attempts) Barred(remote string, most int, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	f := a.by[source(remote)]
+	return a.by[source(remote)].barred(most, now)
+}
+
+func (f failures) barred(most int, now time.Time) bool {
 	return most > 0 && len(f.tried) >= most && now.Sub(f.since) < window
 }
 
-// Failed notes a wrong password.
-func (a *Attempts) Failed(remote, name, password string, most int, now time.Time) {
+// Check calls verify, which reports whether a password is correct, and counts the password if it is not. If barred is
+// true, the caller must not reveal the result of verify. The limit is checked again after verify, because concurrent
+// attempts from the same address may have reached it in the meantime.
+func (a *Attempts) Check(remote, name, password string, most int, now time.Time, verify func() bool) (barred bool) {
+	switch {
+	case a.Barred(remote, most, now):
+		return true
+	case verify():
+		return a.Barred(remote, most, now)
+	}
+	return a.Failed(remote, name, password, most, now)
+}
+
+// Failed counts a wrong password. It reports whether the address had already reached the limit.
+func (a *Attempts) Failed(remote, name, password string, most int, now time.Time) (barred bool) {
 	from, tried := source(remote), maphash.Comparable(seed, [2]string{name, password})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	f := a.by[from]
+	f, known := a.by[from]
 	if now.Sub(f.since) >= window {
 		f = failures{since: now}
 	}
 	if len(f.tried) >= most || slices.Contains(f.tried, tried) {
-		return
+		return f.barred(most, now)
 	}
 	if a.by == nil {
 		a.by = map[netip.Prefix]failures{}
 	}
 	for other := range a.by {
-		if len(a.by) < maxAddresses {
+		if known || len(a.by) < maxAddresses {
 			break
 		}
 		delete(a.by, other)
 	}
 	f.tried = append(f.tried, tried)
 	a.by[from] = f
+	return false
 }

@@ -24,3 +24,21 @@ func TestAttempts(t *testing.T) {
 		t.Errorf("%d addresses are remembered", len(a.by))
 	}
 }
+
+// An attempt that overlaps with the one that reaches the limit must not reveal whether its password was correct.
+func TestOverlappingAttemptsCannotExceedTheLimit(t *testing.T) {
+	const remote = "127.0.0.1:1"
+	for _, correct := range []bool{false, true} {
+		var a Attempts
+		now := time.Now()
+		barred := a.Check(remote, "u", "first", 1, now, func() bool {
+			if a.Check(remote, "u", "second", 1, now, func() bool { return false }) {
+				t.Error("the attempt that reached the limit was barred")
+			}
+			return correct
+		})
+		if !barred {
+			t.Errorf("an attempt beyond the limit was answered (correct password: %v)", correct)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/connlimit"
@@ -50,6 +51,7 @@ type Config struct {
 	PortGiven bool // Port must be used; otherwise any free port is
 	MaxConns  int  // open connections, at least 2
 	Server    *session.Server
+	Secret    auth.Secret                            // signs login tokens; the zero value is random
 	Certs     *certs.Source                          // nil: the page is http, else https
 	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
 	Log       *slog.Logger
@@ -85,7 +87,7 @@ func Start(cfg Config) (*Console, error) {
 	c.at = l.Addr().(*net.TCPAddr)
 	cfg.Server.Ports.Console.Store(int32(c.at.Port))
 	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
-	if c.guard = (guard{cfg.Server, cfg.Certs}); cfg.Certs != nil {
+	if c.guard = (guard{cfg.Server, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.handshake})
 	}
 	c.http = http.Server{

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -16,8 +17,9 @@ import (
 // guard decides who may see what. Where the default user has no password the page is for browsers on the node's own
 // machine; else it asks for a user and a password (login.go). What monitoring asks for is open, as with redis_exporter.
 type guard struct {
-	srv   *session.Server
-	certs *certs.Source
+	srv    *session.Server
+	certs  *certs.Source
+	secret auth.Secret
 }
 
 // handshake returns the node's TLS, but lets clients without a certificate in: monitoring has none. See lacksCertificate.

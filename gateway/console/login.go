@@ -12,12 +12,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/gateway/access"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-const loginLasts = 24 * time.Hour
+const (
+	loginLasts = 24 * time.Hour
+	// maxClockSkew is how far the clock of the node that issued a token may be ahead of this node's clock.
+	maxClockSkew = 5 * time.Minute
+)
 
 // login gives a token for a user's name and password, which every node of the cluster takes.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +34,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	srv, name := c.cfg.Server, cmp.Or(asked.User, acl.DefaultName)
 	switch user, err := session.Authenticate(srv, r.RemoteAddr, name, asked.Password); err {
 	case "":
-		answer(w, map[string]string{"token": newToken(c.guard.users(), user, time.Now().Add(loginLasts).Unix())})
+		answer(w, map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(loginLasts).Unix())})
 	case session.ErrBarred:
 		http.Error(w, "Too many wrong passwords: try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
@@ -45,18 +50,23 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 
 // A token has its end in Unix seconds, the user's name, and a signature. So no node has to remember it. It ends early when
 // the user is disabled or deleted, or its passwords change.
-func newToken(users *acl.Users, u *acl.User, until int64) string {
-	mac := hmac.New(sha256.New, users.SigningKey(u))
+func (g *guard) newToken(users *acl.Users, u *acl.User, until int64) string {
+	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(auth.ConsoleTokens), u))
 	fmt.Fprint(mac, until)
 	return fmt.Sprintf("%d.%x.%s", until, u.Name, hex.EncodeToString(mac.Sum(nil)))
+}
+
+// validExpiry reports whether an expiry time, in Unix seconds, is in the future and could have come from a login.
+func validExpiry(until int64, now time.Time) bool {
+	return now.Unix() < until && until <= now.Add(loginLasts+maxClockSkew).Unix()
 }
 
 // loggedIn returns the user that a request is of now, nil: it must log in.
 func (g *guard) loggedIn(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	until, name := int64(0), ""
-	if _, err := fmt.Sscanf(token, "%d.%x.", &until, &name); err == nil && time.Now().Unix() < until {
-		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(newToken(users, u, until))) {
+	if _, err := fmt.Sscanf(token, "%d.%x.", &until, &name); err == nil && validExpiry(until, time.Now()) {
+		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(g.newToken(users, u, until))) {
 			return u
 		}
 	}

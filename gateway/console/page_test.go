@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -56,16 +57,23 @@ func TestTokens(t *testing.T) {
 		return users
 	}
 	users, now := with("secret"), time.Now().Unix()
-	token := newToken(users, users.Default, now+3600)
+	secret, err := auth.Parse(auth.Generate())
+	if err != nil {
+		t.Fatal(err)
+	}
+	issuer, forger := guard{secret: secret}, guard{}
+	token := issuer.newToken(users, users.Default, now+3600)
 	for name, c := range map[string]struct{ token, password string }{
 		"good":             {token, "secret"},
-		"late":             {newToken(users, users.Default, now-1), "secret"},
+		"late":             {issuer.newToken(users, users.Default, now-1), "secret"},
+		"ten years ahead":  {issuer.newToken(users, users.Default, now+10*365*24*3600), "secret"},
+		"password only":    {forger.newToken(users, users.Default, now+3600), "secret"},
 		"another password": {token, "changed"},
 		"longer":           {"9" + token, "secret"},
 		"none":             {"", "secret"},
 		"not signed":       {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		g, r := guard{srv: &session.Server{}}, httptest.NewRequest("GET", "/view", nil)
+		g, r := guard{srv: &session.Server{}, secret: secret}, httptest.NewRequest("GET", "/view", nil)
 		var limits session.Limits
 		limits.Users = with(c.password)
 		g.srv.Limits.Store(&limits)

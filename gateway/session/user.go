@@ -38,14 +38,15 @@ const (
 // Authenticate returns the user with this name and password, for a client at remote, "ip:port". The error is ErrWrongPass,
 // ErrBarred or LOADING. It may be called from any goroutine.
 func Authenticate(srv *Server, remote, name, password string) (*acl.User, reply.Error) {
-	l, now := srv.Limits.Load(), time.Now()
-	if srv.Guard.attempts.Barred(remote, l.MaxFailures, now) {
+	l := srv.Limits.Load()
+	var u *acl.User
+	if srv.Guard.attempts.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
+		u = l.Users.Authenticate(name, password)
+		return u != nil
+	}) {
 		return nil, ErrBarred
 	}
-	u, loading := l.Users.Authenticate(name, password), srv.Loading()
-	if u == nil {
-		srv.Guard.attempts.Failed(remote, name, password, l.MaxFailures, now)
-	}
+	loading := srv.Loading()
 	// The cluster may have users and passwords that the node does not know yet.
 	if loading != "" && (u == nil && name != acl.DefaultName || u == l.Users.Default && u.NoPass()) {
 		return nil, loading

@@ -2,6 +2,8 @@ package acl
 
 import (
 	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -54,10 +56,12 @@ func (us *Users) Authenticate(name, password string) *User {
 	return nil
 }
 
-// SigningKey returns a key for proofs that somebody has logged in as the user. All nodes have the same one, and it changes
-// with the user's passwords. Their hashes are not enough to compute it.
-func (us *Users) SigningKey(u *User) []byte {
-	return fmt.Appendf(nil, "%s %d %s", hash(cmp.Or(us.secret, us.RequirePass)+"\x00signing key"), u.Created, u.Login())
+// SigningKey returns the key that signs a user's login tokens. It changes with the user's passwords. clusterKey must be
+// the same on all nodes and unknown to clients, because otherwise a forged token would test a guessed password.
+func (us *Users) SigningKey(clusterKey []byte, u *User) []byte {
+	mac := hmac.New(sha256.New, clusterKey)
+	fmt.Fprintf(mac, "%q %q %d %q", us.secret, u.Name, u.Created, u.Login())
+	return mac.Sum(nil)
 }
 
 // Draft is the next epoch of Users while it is made. After an error it must not be stored.
