@@ -324,6 +324,8 @@ const (
 	maxCalls = 1 << 16
 	// maxShown is how many bytes of words one script keeps for those who monitor. Of later calls they see the names.
 	maxShown = 16 << 20
+	// sliceHeaderBytes is what each kept argument costs in addition to its content, even if it is empty.
+	sliceHeaderBytes = 24
 )
 
 // shown returns what those who monitor see of a call, nil: there are none, or it is none of their business.
@@ -332,7 +334,7 @@ func (c *scriptCaller) shown(args [][]byte) [][]byte {
 		return nil
 	}
 	for _, word := range args {
-		c.kept += len(word)
+		c.kept += len(word) + sliceHeaderBytes
 	}
 	if c.kept > maxShown {
 		args = args[:1]

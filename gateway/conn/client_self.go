@@ -1,6 +1,8 @@
 package conn
 
 import (
+	"fmt"
+
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -113,12 +115,31 @@ func clientGetname(s *session.Session, r *session.LocalCall) {
 }
 
 func clientSetname(s *session.Session, r *session.LocalCall) {
-	if !validName(r.Args[2]) {
-		r.Out.Error(errClientName)
+	if err := setClientName(s, r.Args[2]); err != "" {
+		r.Out.Error(err)
 		return
 	}
-	s.Name = string(r.Args[2])
 	r.Out.OK()
+}
+
+// maxClientAttribute limits a client's name, library name and library version, in bytes, because CLIENT LIST, ACL LOG
+// and SLOWLOG repeat them.
+const maxClientAttribute = 1024
+
+func errAttributeTooLong(attribute string) reply.Error {
+	return reply.Error(fmt.Sprintf("ERR %s cannot be longer than %d bytes.", attribute, maxClientAttribute))
+}
+
+// setClientName sets the name of a client, or returns why the name is invalid.
+func setClientName(s *session.Session, name []byte) reply.Error {
+	switch {
+	case len(name) > maxClientAttribute:
+		return errAttributeTooLong("Client names")
+	case !validName(name):
+		return errClientName
+	}
+	s.Name = string(name)
+	return ""
 }
 
 // validName tells whether a name is of visible ASCII characters, as a line of

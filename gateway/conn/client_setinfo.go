@@ -34,6 +34,8 @@ func clientSetinfo(s *session.Session, r *session.LocalCall) {
 	switch {
 	case name != "lib-name" && name != "lib-ver":
 		r.Out.Error(reply.Error("ERR Unrecognized option '" + oneLine(r.Args[2]) + "'"))
+	case len(value) > maxClientAttribute:
+		r.Out.Error(errAttributeTooLong(name))
 	case !validName(value):
 		r.Out.Error(reply.Error("ERR " + oneLine(r.Args[2]) + " cannot contain spaces, newlines or special characters."))
 	default:

@@ -99,7 +99,7 @@ func debug(s *session.Session, r *session.LocalCall) {
 	case is(r, 1, "reload"):
 		debugReload(s, r)
 	case n == 3 && is(r, 1, "log"):
-		slog.Warn("DEBUG LOG", "message", string(r.Args[2]))
+		slog.Warn("DEBUG LOG", "message", string(r.Args[2][:min(len(r.Args[2]), maxDebugLog)]))
 		r.Out.OK()
 	case n == 3 && is(r, 1, "protocol"):
 		debugProtocol(r.Out, string(r.Args[2]))
@@ -325,3 +325,6 @@ func debugObject(t *saga.Tx) {
 	t.Out.Simple(fmt.Sprintf("Value at:%#x refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		v[0].Int, v[4].Int, v[5].Bulk, v[1].Int, v[2].Int, v[3].Int))
 }
+
+// maxDebugLog is the length in bytes at which DEBUG LOG cuts its message.
+const maxDebugLog = 1024

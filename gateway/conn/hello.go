@@ -80,10 +80,9 @@ func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
 			}
 			i += 2
 		case is(r, i, "setname") && more >= 1:
-			if !validName(r.Args[i+1]) {
-				return errClientName
+			if err := setClientName(s, r.Args[i+1]); err != "" {
+				return err
 			}
-			s.Name = string(r.Args[i+1])
 			i++
 		default:
 			return reply.Error("ERR Syntax error in HELLO option '" + oneLine(r.Args[i]) + "'")

@@ -11,6 +11,17 @@ import (
 // maxLines is how many lines of its log a node remembers.
 const maxLines = 1000
 
+// maxLineText is how many bytes of a line's message, and of its attributes, a node remembers.
+const maxLineText = 4 << 10
+
+// truncate shortens a text to maxLineText. The result does not share memory with a longer text.
+func truncate(text string) string {
+	if len(text) <= maxLineText {
+		return text
+	}
+	return text[:maxLineText] + "..."
+}
+
 // Line is one line of a node's log.
 type Line struct {
 	At    int64  `json:"at"` // Unix milliseconds
@@ -36,7 +47,7 @@ func NewLines(next slog.Handler) *Lines { return &Lines{Handler: next, kept: &ke
 
 // Handle implements slog.Handler.
 func (l *Lines) Handle(ctx context.Context, r slog.Record) error {
-	line := Line{At: r.Time.UnixMilli(), Level: r.Level.String(), Say: r.Message}
+	line := Line{At: r.Time.UnixMilli(), Level: r.Level.String(), Say: truncate(r.Message)}
 	var more []string
 	add := func(a slog.Attr) bool {
 		more = append(more, a.String())
@@ -46,7 +57,7 @@ func (l *Lines) Handle(ctx context.Context, r slog.Record) error {
 		add(a)
 	}
 	r.Attrs(add)
-	line.More = strings.Join(more, " ")
+	line.More = truncate(strings.Join(more, " "))
 	l.kept.mu.Lock()
 	if len(l.kept.lines) == maxLines {
 		l.kept.lines = slices.Delete(l.kept.lines, 0, maxLines/10)

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"net/http"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -117,6 +118,10 @@ func mustNumber(text string) float64 {
 	return v
 }
 
+// errorCodePattern matches the error codes that are exported. Metrics need no login, and the first word of a script's
+// error can be application data.
+var errorCodePattern = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
+
 // labelled makes metrics of the fields that there are for each database, command, error and copy.
 func labelled(s sink, name, value string) {
 	of := map[string]float64{}
@@ -131,7 +136,7 @@ func labelled(s sink, name, value string) {
 		s.put(counter, "redis_commands_failed_calls_total", "Calls that ended with an error", of["failed_calls"], "cmd", cmd)
 		return
 	}
-	if err, ok := strings.CutPrefix(name, "errorstat_"); ok {
+	if err, ok := strings.CutPrefix(name, "errorstat_"); ok && errorCodePattern.MatchString(err) {
 		s.put(counter, "redis_errors_total", "Errors by their first word", of["count"], "err", err)
 		return
 	}

@@ -56,10 +56,27 @@ func (h *Hub) Show(by *session.Session, db int, args [][]byte) {
 		from, to = by.Conn.Remote, h.senderOf(by)
 	}
 	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]", monitored, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
-	for _, word := range args {
-		line = words.AppendQuoted(append(line, ' '), word)
+	h.send(topicEvent, commands, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
+}
+
+// maxMonitoredBytes is how many bytes of a command MONITOR shows. Quoting can quadruple them, and the line is sent to
+// every node that has a monitoring client.
+const maxMonitoredBytes = 1 << 20
+
+// appendMonitoredArgs appends quoted arguments. It marks what exceeds maxMonitoredBytes in the same way as SLOWLOG.
+func appendMonitoredArgs(line []byte, args [][]byte) []byte {
+	left := maxMonitoredBytes
+	for i, arg := range args {
+		if left <= 0 {
+			return fmt.Appendf(line, ` "... (%d more arguments)"`, len(args)-i)
+		}
+		if len(arg) > left {
+			arg = fmt.Appendf(arg[:left:left], "... (%d more bytes)", len(arg)-left)
+		}
+		line = words.AppendQuoted(append(line, ' '), arg)
+		left -= len(arg) + len(` ""`)
 	}
-	h.send(topicEvent, commands, nil, append(line, "\r\n"...), nil, to)
+	return line
 }
 
 // local returns how many clients of this node want to hear from others.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -43,8 +44,11 @@ func (c *callCounter) note(took time.Duration, calls uint64, tracks bool) {
 	h[bucketOf(took)].Add(calls)
 }
 
-// maxErrorCodes is how many error codes are counted: scripts can return any.
-const maxErrorCodes = 128
+// Scripts can return any error, so both the number of counted error codes and their length in bytes are limited.
+const (
+	maxErrorCodes      = 128
+	maxErrorCodeLength = 30
+)
 
 // Calls are the node's totals.
 type Calls struct {
@@ -231,21 +235,20 @@ func (s *Calls) countErrors(replies []byte) {
 		if v, replies = reply.Parse(replies); !v.IsError() {
 			continue
 		}
-		code := string(errorCode(v.Bulk))
+		code := errorCode(v.Bulk)
 		if _, known := s.errors[code]; known || len(s.errors) < maxErrorCodes {
 			s.errors[code]++
 		}
 	}
 }
 
-// errorCode returns the first word of an error's text.
-func errorCode(text []byte) []byte {
-	for i, b := range text {
-		if b == ' ' {
-			return text[:i]
-		}
+// errorCode returns the first word of an error's text. As in Redis, the code is ERR if that word is too long or is the
+// whole text.
+func errorCode(text []byte) string {
+	if i := bytes.IndexByte(text[:min(len(text), maxErrorCodeLength+1)], ' '); i >= 0 {
+		return string(text[:i])
 	}
-	return text
+	return "ERR"
 }
 
 // List returns the figures of the commands that were called or refused, in the order of their IDs.

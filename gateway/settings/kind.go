@@ -144,11 +144,17 @@ func (shutdownWords) parse(_ value, text string) (value, string) {
 	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
 }
 
-// percentiles are any number of them.
+// percentiles is a list of at most maxPercentiles numbers.
 type percentiles struct{}
+
+// maxPercentiles limits that list, because INFO repeats it for every command.
+const maxPercentiles = 100
 
 func (percentiles) parse(_ value, text string) (value, string) {
 	list := strings.Fields(text)
+	if len(list) > maxPercentiles {
+		return value{}, fmt.Sprintf("at most %d percentiles are allowed", maxPercentiles)
+	}
 	for i, word := range list {
 		p, ok := num.ParseFloat([]byte(word))
 		if !ok {

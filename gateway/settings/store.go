@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
@@ -256,6 +257,8 @@ func (s *Store) find(pairs [][]byte) ([]*parameter, reply.Error) {
 			return nil, failed(name, "can't set immutable config")
 		case slices.Contains(found, p):
 			return nil, failed(name, "duplicate parameter")
+		case len(pairs[i+1]) > catalog.MaxSettingValue:
+			return nil, failed(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
 		}
 		found = append(found, p)
 	}

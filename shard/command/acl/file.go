@@ -55,6 +55,8 @@ func (d *Draft) loadLine(file string, number int, words []string) (why string) {
 	switch {
 	case strings.ContainsAny(name, spaces):
 		return at + ": username contains invalid characters."
+	case len(name) > maxUserName:
+		return fmt.Sprintf("%s: %v.", at, errLongName)
 	case d.byName[name] != nil:
 		return fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d.", name, number)
 	case unmatched != "":

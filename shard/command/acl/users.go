@@ -85,6 +85,11 @@ const (
 	maxSelectors           = 256  // of one user: a command may be checked against all
 )
 
+// maxUserName limits a user's name, in bytes, because CLIENT LIST, ACL LOG and requests to other nodes repeat it.
+const maxUserName = 1024
+
+var errLongName = ruleError(fmt.Sprintf("Usernames can't be longer than %d bytes", maxUserName))
+
 // Set is ACL SETUSER. Its error is Redis's, without the code.
 func (d *Draft) Set(name string, words []string) error {
 	rules, unmatched := joinSelectors(words)
@@ -92,6 +97,8 @@ func (d *Draft) Set(name string, words []string) error {
 	switch {
 	case strings.ContainsAny(name, spaces):
 		return errName
+	case len(name) > maxUserName:
+		return errLongName
 	case unmatched != "":
 		return ruleError("Unmatched parenthesis in acl selector starting at '" + unmatched + "'.")
 	case u.newer: // they would be lost
