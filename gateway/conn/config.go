@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -118,7 +119,33 @@ var configHelpLines = []string{
 	"    Writes the settings that have changed since the start to this node's configuration file.",
 }
 
+// maxConfigPatterns is how many arguments of CONFIG GET may have wildcards, because each is matched against every setting.
+const maxConfigPatterns = 256
+
+const errManyConfigPatterns reply.Error = "ERR too many patterns: CONFIG GET takes at most 256"
+
+// configPatternRefusal returns why CONFIG GET may not match these arguments, or "" if it may.
+func configPatternRefusal(args [][]byte) reply.Error {
+	patterns := 0
+	for _, arg := range args {
+		if _, exact := glob.LiteralPrefix(arg); exact {
+			continue
+		}
+		if patterns++; patterns > maxConfigPatterns {
+			return errManyConfigPatterns
+		}
+		if glob.TooComplex(arg) {
+			return reply.ErrPatternTooComplex
+		}
+	}
+	return ""
+}
+
 func configGet(s *session.Session, r *session.LocalCall) {
+	if why := configPatternRefusal(r.Args[2:]); why != "" {
+		r.Out.Error(why)
+		return
+	}
 	pairs := s.Server.Config.Get(r.Args[2:])
 	r.Out.Map(len(pairs))
 	for _, p := range pairs {

@@ -26,6 +26,7 @@ const (
 type topic struct {
 	kind   kind
 	name   string
+	glob   []byte        // the name of a pattern
 	subs   []*subscriber // in the order in which they subscribed
 	remote []interest    // one for each node
 }
@@ -48,7 +49,8 @@ type Hub struct {
 
 	mu       sync.RWMutex
 	topics   [kinds]map[string]*topic
-	patterns []*topic // in the order in which they came to be
+	patterns []*topic    // in the order in which they came to be
+	load     patternLoad // of patterns
 	sessions map[*session.Session]*subscriber
 	boxes    map[any]*mailbox // by the loop's worker
 
@@ -136,7 +138,9 @@ func (h *Hub) topic(k kind, name string) *topic {
 	h.listeners.Add(1)
 	switch k {
 	case pattern:
+		t.glob = []byte(name)
 		h.patterns = append(h.patterns, t)
+		h.load.add(t.glob, 1)
 	case commands:
 		h.server.Env.Monitored.Store(true)
 	}
@@ -154,6 +158,7 @@ func (h *Hub) release(t *topic) {
 	case pattern:
 		at := slices.Index(h.patterns, t)
 		h.patterns = slices.Delete(h.patterns, at, at+1)
+		h.load.add(t.glob, -1)
 	case commands:
 		h.server.Env.Monitored.Store(false)
 	}

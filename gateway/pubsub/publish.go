@@ -83,6 +83,9 @@ func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
 	}
+	if k == channel && h.tooLongToMatch(name) {
+		return errChannelTooLong
+	}
 	if size := len(name) + len(message); size >= minCheckedMessage {
 		if n, _ := h.receivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
 			return errFanOut

@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -85,9 +84,14 @@ func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, f
 		return receivers
 	}
 	for _, t := range h.patterns {
-		if len(t.subs) > 0 && matches(t, name) {
-			d.deliver(t, func() []byte { return encode(messageWords[pattern], []byte(t.name), name, message) })
+		if len(t.subs) == 0 {
+			continue
+		}
+		if matched, decided := h.match(t, name); matched {
+			d.deliver(t, func() []byte { return encode(messageWords[pattern], t.glob, name, message) })
 			receivers += len(t.subs)
+		} else if !decided {
+			d.disconnect(t)
 		}
 	}
 	return receivers
@@ -133,6 +137,16 @@ func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	}
 }
 
+// disconnect disconnects the subscribers of a pattern that is too expensive to match against the channel, because they
+// must not miss a message silently. PUBLISH refuses such a channel beforehand, but keyspace events cannot.
+func (d *delivery) disconnect(t *topic) {
+	for _, sub := range t.subs {
+		if !d.foreign || !sub.s.Port.Cluster {
+			sub.disconnect()
+		}
+	}
+}
+
 // targets appends the other nodes that have listeners to a message, and those that have not yet
 // told which they have. The caller holds the lock.
 func (h *Hub) targets(list []target, k kind, name []byte) []target {
@@ -151,7 +165,7 @@ func (h *Hub) targets(list []target, k kind, name []byte) []target {
 		return list
 	}
 	for _, t := range h.patterns {
-		if len(t.remote) > 0 && matches(t, name) {
+		if len(t.remote) > 0 && h.mayMatch(t, name) {
 			list = t.targets(list)
 		}
 	}
@@ -181,7 +195,7 @@ func (h *Hub) receivers(k kind, name []byte) (n int, some bool) {
 	}
 	if k != shardChannel {
 		for _, t := range h.patterns {
-			if len(t.subs) > 0 && matches(t, name) {
+			if len(t.subs) > 0 && h.mayMatch(t, name) {
 				n += len(t.subs)
 			}
 		}
@@ -216,8 +230,6 @@ func (h *Hub) receive(events bool) peer.Listener {
 
 // Exchanged returns how many messages went to other nodes, and came from them.
 func (h *Hub) Exchanged() (sent, taken uint64) { return h.sent.Load(), h.taken.Load() }
-
-func matches(t *topic, name []byte) bool { return glob.Match([]byte(t.name), name, false) }
 
 // messageWords are the first elements of messages.
 var messageWords = [kinds][]byte{channel: []byte("message"), pattern: []byte("pmessage"), shardChannel: []byte("smessage")}

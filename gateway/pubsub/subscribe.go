@@ -1,10 +1,7 @@
 package pubsub
 
 import (
-	"slices"
-
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -38,9 +35,11 @@ var (
 // takes place at once, as there is nothing about it that others could see half of.
 func subscribe(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		if k == pattern && slices.ContainsFunc(r.Args[1:], glob.TooComplex) {
-			r.Out.Error(reply.ErrPatternTooComplex)
-			return
+		if k == pattern {
+			if why := of(s).patternRefusal(r.Args[1:]); why != "" {
+				r.Out.Error(why)
+				return
+			}
 		}
 		h, start := of(s), len(r.Out.Buf)
 		h.flush()

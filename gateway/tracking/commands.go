@@ -228,6 +228,20 @@ const maxPrefixes = 4096
 
 const errManyPrefixes reply.Error = "ERR too many prefixes for a single client"
 
+// maxPrefixBytes is how long the prefixes of one client may be together, because every changed key is compared with them.
+const maxPrefixBytes = 256 << 10
+
+const errLongPrefixes reply.Error = "ERR the prefixes of a single client exceed 256 KiB"
+
+func prefixBytes(mode *session.Tracking) (n int) {
+	if mode != nil {
+		for _, p := range mode.Prefixes {
+			n += len(p)
+		}
+	}
+	return n
+}
+
 // suits tells why a client cannot go from one mode, nil: none, to another.
 func suits(was, mode *session.Tracking) reply.Error {
 	switch {
@@ -235,6 +249,8 @@ func suits(was, mode *session.Tracking) reply.Error {
 		return errPrefix
 	case len(mode.Prefixes) > maxPrefixes || was != nil && len(was.Prefixes)+len(mode.Prefixes) > maxPrefixes:
 		return errManyPrefixes
+	case prefixBytes(was)+prefixBytes(mode) > maxPrefixBytes:
+		return errLongPrefixes
 	case was != nil && was.Broadcast != mode.Broadcast:
 		return errSwitchBcast
 	case mode.Broadcast && (mode.OptIn || mode.OptOut):

@@ -2,7 +2,6 @@ package tracking
 
 import (
 	"math"
-	"strings"
 	"sync"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -171,7 +170,7 @@ func (n *node) appendChanges(b []byte, changes []engine.Change) []byte {
 
 func (n *node) wants(key []byte) bool {
 	for _, p := range n.prefixes {
-		if strings.HasPrefix(string(key), p) {
+		if hasPrefix(key, p) {
 			return true
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -235,18 +234,25 @@ func (t *Tracker) broadcast(changes []engine.Change) {
 		mode := t.clients[s]
 		for _, prefix := range mode.Prefixes {
 			var keys []string
+			seen := map[string]bool{}
 			for i := range changes {
 				c := &changes[i]
-				if c.Forgotten || c.By == s.ID && mode.NoLoop || !strings.HasPrefix(string(c.Key), prefix) || slices.Contains(keys, string(c.Key)) {
+				if c.Forgotten || c.By == s.ID && mode.NoLoop || !hasPrefix(c.Key, prefix) || seen[string(c.Key)] {
 					continue
 				}
-				keys = append(keys, string(c.Key))
+				key := string(c.Key)
+				keys, seen[key] = append(keys, key), true
 			}
 			if keys != nil {
 				t.send(s, mode, keys)
 			}
 		}
 	}
+}
+
+// hasPrefix does not copy the key, which may be long and is compared with every prefix.
+func hasPrefix(key []byte, prefix string) bool {
+	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
 // refollow makes the shards tell of all changes, if anybody wants to know of them, and calls then when all do.

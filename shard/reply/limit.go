@@ -11,7 +11,8 @@ const (
 	ErrNotRetried Error = "ERR the node that was executing this command failed, and the command is too expensive to be " +
 		"retried automatically; nothing was done"
 	// ErrPatternTooComplex is the response to a pattern for which glob.TooComplex is true.
-	ErrPatternTooComplex Error = "ERR pattern is too complex: a class, a run of '*' or the part after a '*' exceeds 512 bytes"
+	ErrPatternTooComplex Error = "ERR pattern is too complex: the part after a '*', or all classes and repeated '*' " +
+		"together, exceed 512 bytes"
 )
 
 // Budget is the state of a Writer's limit. The zero value is unlimited. It can be copied to another Writer that

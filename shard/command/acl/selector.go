@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/glob"
 )
 
 // ruleError is why a rule is refused, in Redis's words.
@@ -135,6 +136,10 @@ const spaces = " \t\n\v\f\r\x00"
 
 var permissions = map[string]permission{"": read | write, "%R": read, "%W": write, "%RW": read | write, "%WR": read | write}
 
+const errComplexPattern ruleError = "The pattern is too complex"
+
+func tooComplex(pattern string) bool { return glob.TooComplex([]byte(pattern)) }
+
 func (s *Selector) addKeys(rule string) error {
 	letters, glob, _ := strings.Cut(rule, "~")
 	may := permissions[strings.ToUpper(letters)]
@@ -143,6 +148,8 @@ func (s *Selector) addKeys(rule string) error {
 		return errAfterAllKeys
 	case may == 0 || strings.ContainsAny(glob, spaces):
 		return errSyntax
+	case tooComplex(glob):
+		return errComplexPattern
 	case at >= 0:
 		s.keys[at].may |= may
 	default:
@@ -157,6 +164,8 @@ func (s *Selector) addChannels(glob string) error {
 		return errAfterAllChannels
 	case strings.ContainsAny(glob, spaces):
 		return errSyntax
+	case tooComplex(glob):
+		return errComplexPattern
 	case !slices.Contains(s.channels, glob):
 		s.channels = append(s.channels, glob)
 	}

@@ -9,7 +9,7 @@
 // byte in a class ignores nocase, ranges compare bytes as signed, and "*" does
 // not match the empty string.
 //
-// Every element but '*' takes exactly one byte, so when the part after a star
-// fails, no other choice for an earlier star can help: only the last star is ever
-// retried. The work is bounded by len(pattern) × len(s) and nothing allocates.
+// Stars divide a pattern into segments, whose elements each take exactly one byte. The first and the last segment are
+// compared with the ends of the string. Every other segment is searched for once, because its leftmost match is always
+// the best one. Unless the pattern is TooComplex, the work is linear in the length of the string. Nothing allocates.
 package glob

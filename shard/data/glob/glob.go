@@ -3,35 +3,71 @@ package glob
 // Match reports whether pattern matches all of s. With nocase, ASCII letters
 // match in either case.
 func Match(pattern, s []byte, nocase bool) bool {
+	matched, _ := MatchWithin(pattern, s, nocase, len(s))
+	return matched
+}
+
+// MatchWithin is like Match, but searches for the segments between two stars only in the first limit bytes that follow
+// the pattern's first segment. If that is not enough to find the answer, matched and decided are both false.
+func MatchWithin(pattern, s []byte, nocase bool, limit int) (matched, decided bool) {
 	if len(s) == 0 {
-		return len(pattern) == 0
+		return len(pattern) == 0, true
 	}
-	p, i := 0, 0
-	// The last star seen: what follows it in the pattern, and the next byte of s
-	// from which that rest is tried. -1: no star yet.
-	retryP, retryI := -1, 0
-	for i < len(s) {
-		if p < len(pattern) && pattern[p] == '*' {
-			p = skipStars(pattern, p)
-			if p == len(pattern) {
-				return true
+	p, i, ok := matchSegment(pattern, s, nocase)
+	if !ok || p == len(pattern) {
+		return ok && i == len(s), true
+	}
+	window := s[:i+min(limit, len(s)-i)]
+	for {
+		start := skipStars(pattern, p)
+		n := 0 // the number of elements in the segment
+		for p = start; p < len(pattern) && pattern[p] != '*'; n++ {
+			if n == len(s)-i {
+				return false, true
 			}
-			retryP, retryI = p, i
+			p, _ = matchOne(pattern, p, 0, false)
+		}
+		if p == len(pattern) {
+			_, _, ok = matchSegment(pattern[start:], s[len(s)-n:], nocase)
+			return ok, true
+		}
+		end := search(pattern[start:p], n, window[i:], nocase)
+		if end < 0 {
+			return false, len(window) == len(s)
+		}
+		i += end
+	}
+}
+
+// matchSegment matches the elements before the first star against the beginning of s. It returns how many bytes of the
+// pattern and of s it has read.
+func matchSegment(pattern, s []byte, nocase bool) (p, i int, ok bool) {
+	for ; p < len(pattern) && pattern[p] != '*'; i++ {
+		if i == len(s) {
+			return p, i, false
+		}
+		if p, ok = matchOne(pattern, p, s[i], nocase); !ok {
+			return p, i, false
+		}
+	}
+	return p, i, true
+}
+
+// Searches reports whether the pattern has a segment between two stars. The time to match any other pattern does not
+// grow with the length of the string.
+func Searches(pattern []byte) bool {
+	afterStar := false
+	for p := 0; p < len(pattern); {
+		if pattern[p] != '*' {
+			p, _ = matchOne(pattern, p, 0, false)
 			continue
 		}
-		if p < len(pattern) {
-			if next, ok := matchOne(pattern, p, s[i], nocase); ok {
-				p, i = next, i+1
-				continue
-			}
+		if afterStar {
+			return true
 		}
-		if retryP < 0 {
-			return false
-		}
-		retryI++
-		p, i = retryP, retryI
+		p, afterStar = skipStars(pattern, p), true
 	}
-	return skipStars(pattern, p) == len(pattern)
+	return false
 }
 
 // skipStars returns the first position at or after p that holds no star.
@@ -117,25 +153,27 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	return pattern, true
 }
 
-// MaxBacktrack is the most bytes of a pattern that Match may have to read for one byte of the string.
-const MaxBacktrack = 512
+// MaxSegment is the most bytes that the segment after a star may have. The classes and repeated stars of a pattern may
+// have as many together.
+const MaxSegment = 512
 
-// TooComplex reports whether matching the pattern can take more than MaxBacktrack steps for each byte of the string.
-// That is the case if a class, a run of stars or the part between two stars is longer than that. Commands refuse such
-// patterns, because the time for one match would be the product of two lengths that the client chooses.
+// TooComplex reports whether the pattern exceeds MaxSegment. Commands refuse such patterns, because matching all others
+// takes time linear in the length of the string, however long the pattern is.
 func TooComplex(pattern []byte) bool {
-	if len(pattern) <= MaxBacktrack {
+	if len(pattern) <= MaxSegment {
 		return false
 	}
 	segment := -1 // where the part after the last star begins
+	extra := 0    // bytes of classes and repeated stars
 	for p := 0; p < len(pattern); {
 		next := skipStars(pattern, p)
 		if next > p {
 			segment = next
-		} else {
-			next, _ = matchOne(pattern, p, 0, false)
+			extra += next - p - 1
+		} else if next, _ = matchOne(pattern, p, 0, false); pattern[p] == '[' {
+			extra += next - p
 		}
-		if next-p > MaxBacktrack || segment >= 0 && next-segment > MaxBacktrack {
+		if extra > MaxSegment || segment >= 0 && next-segment > MaxSegment {
 			return true
 		}
 		p = next

@@ -72,6 +72,62 @@ func TestMatch(t *testing.T) {
 	}
 }
 
+// The direct comparison would need billions of steps for each of these patterns.
+func TestLongSegmentsStayCheap(t *testing.T) {
+	s := bytes.Repeat([]byte("a"), 4<<20)
+	for _, segment := range []string{strings.Repeat("a", 500), strings.Repeat("a?", 250), strings.Repeat("[^b]", 125)} {
+		for _, pattern := range []string{"*" + segment + "b", "*" + segment + "b*"} {
+			if Match([]byte(pattern), s, false) || !Match([]byte(pattern), append(s[:1000:1000], 'b'), false) {
+				t.Errorf("wrong answer for %.20q", pattern)
+			}
+		}
+	}
+}
+
+func TestByteSetAgreesWithMatchOne(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		pattern, nocase := []byte(oddPatterns().Draw(t, "pattern")), rapid.Bool().Draw(t, "nocase")
+		for p := range pattern {
+			set, next := elementSet(pattern, p, nocase)
+			for c := range 256 {
+				wantNext, want := matchOne(pattern, p, byte(c), nocase)
+				if got := set[c/64]>>(c%64)&1 == 1; got != want || next != wantNext {
+					t.Fatalf("element %d, byte %d: got %v and %d, want %v and %d", p, c, got, next, want, wantNext)
+				}
+			}
+		}
+	})
+}
+
+func TestBitParallelSearchFindsLeftmostMatch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		run := strings.Repeat("a", rapid.IntRange(0, 500).Draw(t, "run"))
+		ends := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "?", "[^a]", "[A-B]"}), 1, 4).Draw(t, "ends")
+		segment, n := []byte(ends[0]+run+strings.Join(ends[1:], "")), len(run)+len(ends)
+		s := []byte(strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{run, "a", "b", "B"}), 0, 9).Draw(t, "s"), ""))
+		nocase, want := rapid.Bool().Draw(t, "nocase"), -1
+		for i := len(s) - n; i >= 0; i-- {
+			if _, _, ok := matchSegment(segment, s[i:], nocase); ok {
+				want = i + n
+			}
+		}
+		if a, b := shiftAnd(segment, n, s, nocase), search(segment, n, s, nocase); a != want || b != want {
+			t.Fatalf("got %d and %d, want %d", a, b, want)
+		}
+	})
+}
+
+func TestTooComplex(t *testing.T) {
+	for pattern, want := range map[string]bool{
+		strings.Repeat("a", 5000) + "*": false, strings.Repeat("*?", 5000): false, "*" + strings.Repeat("a", 513): true,
+		strings.Repeat("[abc]", 103): true, strings.Repeat("***a", 257): true,
+	} {
+		if TooComplex([]byte(pattern)) != want {
+			t.Errorf("TooComplex(%.20q) is not %v", pattern, want)
+		}
+	}
+}
+
 // Both would take longer than the universe with a retry per star.
 func TestManyStarsStayCheap(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 5_000)
