@@ -3,6 +3,7 @@ package programs
 import (
 	"crypto/subtle"
 	"encoding/binary"
+	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -44,14 +45,18 @@ type bitFold func(result, source []byte)
 // foldBlock is how many bytes of the result are made at a time, so that they stay in the processor's first cache.
 const foldBlock = 4 << 10
 
-// all makes the result of all sources.
+// all makes the result of all sources, which it reorders.
 func (fold bitFold) all(result []byte, sources [][]byte) {
+	slices.SortFunc(sources, func(a, b []byte) int { return len(b) - len(a) })
 	for from := 0; from < len(result); from += foldBlock {
 		part := func(b []byte) []byte { return b[min(from, len(b)):min(from+foldBlock, len(b))] }
 		block := part(result)
 		clear(block[copy(block, part(sources[0])):])
 		for _, s := range sources[1:] {
 			fold(block, part(s))
+			if len(s) <= from {
+				break // the remaining sources have ended too, and folding zeros again changes nothing
+			}
 		}
 	}
 }

@@ -137,7 +137,8 @@ func (m *migration) parse() reply.Error {
 			if len(args[3]) > 0 {
 				return errMigrateKeys
 			}
-			m.keys = args[i+1:]
+			// The target refuses or replaces a key that is sent twice. Further occurrences would change nothing.
+			m.keys = reduceRepeats(args[i+1:], func(int) int { return 2 })
 			i = len(args)
 		default:
 			return reply.ErrSyntax

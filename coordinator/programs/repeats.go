@@ -55,27 +55,68 @@ func reduceRepeats(keys [][]byte, keep func(n int) int) [][]byte {
 	return kept
 }
 
-// maxRepeatedElements is how many elements sorted set algebra may visit in repeated inputs, in addition to as many as
-// the distinct inputs have. Repeated inputs cannot be dropped there, because each occurrence adds to the scores.
+// A set operation can look the members of its first input up in each other input, or read that input instead. Lookups
+// cost the bytes of the first input again for every other one, whereas reading costs only what is stored there.
+const (
+	// fewLookups is the number of inputs up to which lookups are acceptable whatever they cost.
+	fewLookups = 4
+	// lookupBytesPerElement is how many bytes may be looked up for each element that then need not be read.
+	lookupBytesPerElement = 256
+)
+
+// maxRepeatedElements is how many scores ZUNION and ZINTER may aggregate for repeated inputs, in addition to as many as
+// the distinct inputs have. Repeated inputs cannot be dropped there, because each occurrence adds to the scores. Their
+// members are not read again, so the length of the members does not matter.
 const maxRepeatedElements = 1 << 20
 
 const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys"
 
 // repeatsTooMuch reports whether the inputs, whose sizes are known, exceed maxRepeatedElements.
 func (q *zsetQuery) repeatsTooMuch() bool {
-	var total, distinct int64
+	var repeated, distinct int64
 	for i := range q.inputs {
-		total += q.inputs[i].size
-	}
-	if total <= maxRepeatedElements {
-		return false
-	}
-	seen := map[string]bool{}
-	for i := range q.inputs {
-		if in := &q.inputs[i]; !seen[string(in.key)] {
-			seen[string(in.key)] = true
+		if in := &q.inputs[i]; in.repeat {
+			repeated += in.size
+		} else {
 			distinct += in.size
 		}
 	}
-	return total-distinct > distinct+maxRepeatedElements
+	return repeated > distinct+maxRepeatedElements
+}
+
+// scoreLog records what the first occurrence of a repeated key contributes to the result, for the other occurrences to
+// replay. Aggregating in the order of the inputs matters, because floating-point addition is not associative.
+type scoreLog struct {
+	size   int64 // the number of elements at the key
+	scores []loggedScore
+}
+
+// loggedScore is an unweighted score and the position of its element in the result.
+type loggedScore struct {
+	at    int
+	score float64
+}
+
+// record adds a score. It does nothing if the log is nil.
+func (l *scoreLog) record(at int, score float64) {
+	if l != nil {
+		l.scores = append(l.scores, loggedScore{at, score})
+	}
+}
+
+// markRepeats marks every occurrence of a key but the first, and gives all occurrences of such a key one log.
+func (q *zsetQuery) markRepeats() {
+	first := map[string]*zsetInput{}
+	for i := range q.inputs {
+		in := &q.inputs[i]
+		earlier := first[string(in.key)]
+		if earlier == nil {
+			first[string(in.key)] = in
+			continue
+		}
+		if earlier.log == nil {
+			earlier.log = &scoreLog{}
+		}
+		in.repeat, in.log = true, earlier.log
+	}
 }

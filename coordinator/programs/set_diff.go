@@ -90,7 +90,8 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 	members = first.all(t)
 	// Reading a member of another set and indexing it costs about twice as much
 	// as looking up one of the first set; the last lookup is always needed.
-	if 2*sum < int64(len(others)-1)*first.size {
+	longMembers := len(others) > fewLookups && sum*lookupBytesPerElement < int64(len(others))*int64(len(members))
+	if longMembers || 2*sum < int64(len(others)-1)*first.size {
 		return subtractRead(t, members, others), true
 	}
 	// The larger a set is, the more it is likely to take away.

@@ -35,6 +35,7 @@ type sorting struct {
 	at       []int        // where each begins
 	order    []ranked     // nil: they keep their order
 	found    reply.Writer // values that the last round has found
+	excess   int          // see sortLookupBytes
 }
 
 func sortElements(t *saga.Tx) {
@@ -75,7 +76,7 @@ func (s *sorting) run() {
 	if len(gets) == 0 || together {
 		s.write(out, gets, from, end, func(_, element int) int { return element })
 	} else {
-		for part := from; part < end; part += sortPart {
+		for part := from; part < end && !t.Out.Exceeded(); part += sortPart {
 			to := min(part+sortPart, end)
 			s.look(gets, to-part, func(i int) int { return s.element(part + i) })
 			s.write(out, gets, part, to, func(place, _ int) int { return place - part })

@@ -14,6 +14,19 @@ type lookup struct {
 	before, after []byte
 	fields        [][]byte // nil: the keys are strings'
 	at            []int    // where what was found begins, in the order of the elements
+	// last is the value that was returned last. Patterns ask for the fields of a key in order, so the search for the
+	// next one continues from there.
+	last struct{ i, nth, at int }
+}
+
+// sortLookupBytes is how many bytes the names and the weight of one lookup may have for free. A long pattern or value can
+// be repeated for any number of elements, so all bytes beyond that count toward the reply limit together.
+const sortLookupBytes = 128
+
+// charge accounts for n lookups that take so many bytes together, and aborts the command if it exceeds the limit.
+func (s *sorting) charge(n, bytes int) {
+	s.excess += max(0, bytes-n*sortLookupBytes)
+	s.t.Require(s.excess)
 }
 
 // each returns how many values there are for a key.
@@ -54,6 +67,11 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 		size := len(l.before) + len(s.elements.Buf)/len(s.at) + len(l.after)
 		names += n * size
 		s.t.Require(names)
+		patternBytes := len(l.before) + len(l.after)
+		for _, field := range l.fields {
+			patternBytes += len(field)
+		}
+		s.charge(n*l.each(), n*patternBytes)
 		name := "~get"
 		if l.fields != nil {
 			name = hash.Fields
@@ -70,7 +88,7 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 	s.found.Limit(s.t.ReplyLimit())
 	readBatches(s.t, &s.found, batches...)
 	for i, l := range looks {
-		l.at = slices.Grow(l.at[:0], n)
+		l.at, l.last.i = slices.Grow(l.at[:0], n), -1
 		for range n {
 			l.at = append(l.at, batches[i].next(&s.found, l.each()))
 		}
@@ -80,10 +98,12 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 // value returns value nth of those that were found for the element at place i of the
 // list, and how it is encoded; nil if there is none.
 func (l *lookup) value(found *reply.Writer, i, nth int) (text, encoded []byte) {
-	at := l.at[i]
-	for ; nth > 0; nth-- {
-		_, size := reply.Bulk(found.Buf[at:])
-		at += size
+	if l.last.i != i || l.last.nth > nth {
+		l.last.i, l.last.nth, l.last.at = i, 0, l.at[i]
 	}
-	return bulkAt(found, at)
+	for ; l.last.nth < nth; l.last.nth++ {
+		_, size := reply.Bulk(found.Buf[l.last.at:])
+		l.last.at += size
+	}
+	return bulkAt(found, l.last.at)
 }

@@ -78,6 +78,9 @@ func (s *sorting) weigh(take func(element int, weight []byte), gets []*lookup, t
 	}
 	looks := lookups(nil, by)
 	for from := 0; from < len(s.at); from += sortPart {
+		if from > 0 {
+			s.charge(sortPart, len(s.found.Buf)) // the weights of the previous round
+		}
 		n := min(sortPart, len(s.at)-from)
 		s.look(looks, n, func(i int) int { return from + i })
 		for i := range n {

@@ -106,11 +106,13 @@ func zsetArgs(elements []zsetElement, first ...[]byte) [][]byte {
 	return args
 }
 
-// readAll brings the elements of all inputs.
+// readAll brings the elements of the inputs that are remote.
 func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	size := 0
 	for i := range inputs {
-		size += int(inputs[i].size)
+		if !inputs[i].repeat {
+			size += int(inputs[i].size)
+		}
 	}
 	if t.Way().Long(size) {
 		readZsetSlices(t, inputs)
@@ -119,7 +121,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	steps := t.Steps(len(inputs))[:0]
 	for i := range inputs {
 		in := &inputs[i]
-		if in.entries != nil {
+		if !in.remote() {
 			continue
 		}
 		cmd, name := t.Find("~zentries"), zentriesName
@@ -133,29 +135,66 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	}
 	t.Do(steps)
 	for i := range inputs {
-		if in := &inputs[i]; in.entries == nil {
+		if in := &inputs[i]; in.remote() {
 			in.entries, steps = steps[0].Reply, steps[1:]
 		}
+	}
+}
+
+// remote reports whether the input has elements that must be read or looked up at its shard.
+func (in *zsetInput) remote() bool { return in.entries == nil && in.size > 0 && !in.repeat }
+
+// readSmall reads the inputs that are too small to be worth a lookup of all elements.
+func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetElement) {
+	if len(inputs) <= fewLookups {
+		return
+	}
+	lookupBytes := int64(0)
+	for i := range elements {
+		lookupBytes += int64(len(elements[i].member))
+	}
+	var small []zsetInput
+	var positions []int
+	for i := range inputs {
+		if in := &inputs[i]; in.remote() && in.size*lookupBytesPerElement < lookupBytes {
+			small, positions = append(small, *in), append(positions, i)
+		}
+	}
+	q.readAll(t, small)
+	for i, at := range positions {
+		inputs[at] = small[i]
 	}
 }
 
 // matched is called with the place of an element that an input has, and its score there.
 type matched func(in *zsetInput, at int, score float64)
 
-// match calls f for all of elements, which differ, that an input has: input by input.
-func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, f matched) {
+// match calls found for all of elements, which differ, that an input has: input by input.
+func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matched) {
+	q.readSmall(t, inputs, elements)
 	long := t.Way().Long(len(elements) * max(1, len(inputs)/fewKeys)) // every input is asked for every element
 	var answers [][]byte
 	if !long {
 		answers = q.lookUp(t, inputs, elements)
 	}
+	f := func(in *zsetInput, at int, score float64) {
+		in.log.record(at, score)
+		found(in, at, score)
+	}
 	var index elementIndex
 	for i := range inputs {
 		in := &inputs[i]
-		if in.entries == nil && long {
-			if in.size > 0 {
-				in.lookUpSlices(t, elements, f)
+		if in.repeat {
+			for _, s := range in.log.scores {
+				found(in, s.at, s.score)
 			}
+			continue
+		}
+		if in.size == 0 {
+			continue
+		}
+		if in.entries == nil && long {
+			in.lookUpSlices(t, elements, f)
 			continue
 		}
 		if in.entries == nil {
@@ -182,7 +221,7 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElement) (replies [][]byte) {
 	steps := t.Steps(len(inputs))[:0]
 	for i := range inputs {
-		if inputs[i].entries != nil {
+		if !inputs[i].remote() {
 			continue
 		}
 		steps = append(steps, inputs[i].lookUp(t, elements))
@@ -212,6 +251,7 @@ func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
 // appendElements appends the input's elements, weighted.
 func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
 	in.each(func(member []byte, score float64) {
+		in.log.record(len(dst), score)
 		dst = append(dst, zsetElement{member, in.weigh(score)})
 	})
 	return dst

@@ -40,6 +40,9 @@ type zsetInput struct {
 	weight float64
 
 	entries []byte // its elements as a step has replied with them, nil: they are at its shard
+
+	repeat bool      // an earlier input has the same key, so this one is never read
+	log    *scoreLog // shared by the inputs with this key, nil if there is only one
 }
 
 func (q *zsetQuery) stores() bool { return q.numkeysAt == 2 }
@@ -69,9 +72,20 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 		t.Out.Error(reply.ErrSyntax)
 		return false
 	}
-	q.inputs = make([]zsetInput, n)
-	for i := range q.inputs {
-		q.inputs[i] = zsetInput{key: t.Args[first+i], weight: 1}
+	keys := t.Args[first : first+int(n)]
+	repeats := hasRepeats(keys)
+	switch { // repeated keys matter only where scores are aggregated
+	case repeats && q.card:
+		keys = distinctKeys(keys)
+	case repeats && q.op == zsetDiff:
+		keys = append(keys[:1:1], distinctKeys(keys[1:])...)
+	}
+	q.inputs = make([]zsetInput, len(keys))
+	for i, key := range keys {
+		q.inputs[i] = zsetInput{key: key, weight: 1}
+	}
+	if repeats {
+		q.markRepeats()
 	}
 	if !q.measure(t) {
 		return false
@@ -162,19 +176,28 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	if few {
 		cmd, name = t.Find("~zfew"), zfewName
 	}
-	steps := make([]saga.Step, len(q.inputs)) // as t.Steps are measureSets'
-	words := make([][]byte, 0, 3*len(steps))
-	for i := range steps {
+	steps := make([]saga.Step, 0, len(q.inputs)) // as t.Steps are measureSets'
+	words := make([][]byte, 0, 3*len(q.inputs))
+	for i := range q.inputs {
+		if q.inputs[i].repeat {
+			continue
+		}
 		from := len(words)
 		if words = append(words, name, q.inputs[i].key); few {
 			words = append(words, fewMembers)
 		}
-		steps[i] = saga.Step{Cmd: cmd, Args: words[from:len(words):len(words)], Key: 1}
+		steps = append(steps, saga.Step{Cmd: cmd, Args: words[from:len(words):len(words)], Key: 1})
 	}
 	t.Do(steps)
-	for i := range steps {
+	for i := range q.inputs {
 		in := &q.inputs[i]
-		v, _ := reply.Parse(steps[i].Reply)
+		if in.repeat {
+			in.size = in.log.size
+			continue
+		}
+		answer := steps[0].Reply
+		steps = steps[1:]
+		v, _ := reply.Parse(answer)
 		switch {
 		case v.IsError():
 			sets, ok := measureSets(t, [][]byte{in.key})
@@ -182,10 +205,13 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 				return false
 			}
 			in.plain, in.size, in.entries = true, sets[0].size, sets[0].members
-		case steps[i].Reply[0] == '*':
-			in.size, in.entries = int64(v.Len/2), steps[i].Reply
+		case answer[0] == '*':
+			in.size, in.entries = int64(v.Len/2), answer
 		default:
 			in.size = v.Int
+		}
+		if in.log != nil {
+			in.log.size = in.size
 		}
 	}
 	return true

@@ -25,19 +25,14 @@ const entryBytes = 30
 
 // readZsetSlices brings the elements of inputs.
 func readZsetSlices(t *saga.Tx, inputs []zsetInput) {
-	read := map[string][]byte{} // repeated inputs share their elements
 	for i := range inputs {
-		in := &inputs[i]
-		switch earlier := read[string(in.key)]; {
-		case in.entries != nil:
-		case earlier != nil:
-			in.entries = earlier
+		switch in := &inputs[i]; {
+		case !in.remote():
 		case in.plain:
 			in.entries = readSet(t, in.key, int(in.size))
 		default:
 			in.entries = readZset(t, in.key, 0, int(in.size))
 		}
-		read[string(in.key)] = in.entries
 	}
 }
 

@@ -69,21 +69,33 @@ func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 	q.readAll(t, q.inputs)
 	total := 0
 	for i := range q.inputs {
-		total += int(q.inputs[i].size)
+		if !q.inputs[i].repeat {
+			total += int(q.inputs[i].size)
+		}
 	}
 	merged := make([]zsetElement, 0, total)
 	index := newElementIndex(t, total)
 	for i := range q.inputs {
 		in := &q.inputs[i]
+		if in.repeat {
+			for _, s := range in.log.scores {
+				merged[s.at].score = q.aggregate(merged[s.at].score, in.weigh(s.score))
+			}
+			continue
+		}
+		if in.size == 0 {
+			continue
+		}
 		in.each(func(member []byte, score float64) {
-			score = in.weigh(score)
+			at := len(merged)
 			if bucket, tag := index.find(merged, member); *bucket == 0 {
-				merged = append(merged, zsetElement{member, score})
+				merged = append(merged, zsetElement{member, in.weigh(score)})
 				*bucket = tag<<offsetBits | uint64(len(merged))
 			} else {
-				e := &merged[*bucket&(1<<offsetBits-1)-1]
-				e.score = q.aggregate(e.score, score)
+				at = int(*bucket&(1<<offsetBits-1) - 1)
+				merged[at].score = q.aggregate(merged[at].score, in.weigh(score))
 			}
+			in.log.record(at, score)
 		})
 	}
 	return merged

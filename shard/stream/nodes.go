@@ -104,11 +104,13 @@ type reader struct {
 	base  ID
 	names []byte
 	rest  []byte
+	// large means that the node is one large entry, whose end is therefore known without reading all of its fields.
+	large bool
 }
 
 func (s *nodes) read(n *node) reader {
 	head, rest := cutText(s.ks.Arena.Val(n.ref))
-	return reader{base: n.base, names: head, rest: rest}
+	return reader{base: n.base, names: head, rest: rest, large: n.count == 1 && len(rest) > maxNode}
 }
 
 func uvarint(b *[]byte) uint64 {
@@ -135,6 +137,9 @@ func (r *reader) next() (e Entry, ok bool) {
 		uvarint(&e.names)
 	}
 	e.body = r.rest
+	if r.large {
+		texts, r.rest = 0, nil
+	}
 	for range texts {
 		_, r.rest = cutText(r.rest)
 	}

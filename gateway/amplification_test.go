@@ -1,0 +1,109 @@
+package gateway_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// numbered returns n arguments, each made from the format and its number.
+func numbered(format string, n int) []any {
+	args := make([]any, n)
+	for i := range args {
+		args[i] = fmt.Sprintf(format, i)
+	}
+	return args
+}
+
+func TestPatternWorkIsLimited(t *testing.T) {
+	t.Parallel()
+	nodes, clients := troupe(t, 2, 4, false)
+	configureAll(t, nodes, "notify-keyspace-events", "K$")
+	run, long := strings.Repeat("a", 500), strings.Repeat("a", 1<<20)
+	subscribe := func(format string, n int) (receive func() error) {
+		sub := clients[0].PSubscribe(t.Context())
+		t.Cleanup(func() { _ = sub.Close() })
+		receive = func() error { _, err := sub.Receive(t.Context()); return err }
+		for _, p := range numbered(format, n) {
+			if err := sub.PSubscribe(t.Context(), p.(string)); err != nil {
+				t.Fatal(err)
+			}
+			if err := receive(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return receive
+	}
+	subscribe("*"+run+"%d", 200)
+	for _, c := range clients {
+		expect(t, c, "0", "PUBLISH", long, "x")
+		expect(t, c, "1", "PUBLISH", long+"7", "x")
+	}
+	expensive, cheap := subscribe("*"+run+"%d*", 20), subscribe("__key*@%d__:*", 1)
+	for _, c := range clients {
+		wantError(t, c, "ERR channel name is too long", "PUBLISH", long, "x")
+		expect(t, c, "0", "PUBLISH", long[:1000], "x")
+		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered("p%d*", 1<<15)...)...)
+		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered(long+"%d", 4)...)...)
+		wantError(t, c, "ERR too many patterns", repeated([]any{"CONFIG", "GET"}, 257, "*")...)
+		wantError(t, c, reply.ErrPatternTooComplex, "CONFIG", "GET", "*"+run+run)
+		wantError(t, c, reply.ErrPatternTooComplex, "KEYS", strings.Repeat("["+run+"]", 2))
+		wantError(t, c, "exceed 256 KiB", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", long)
+		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "~*"+run+run)
+		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "&*"+run+run)
+	}
+	expect(t, clients[1], "OK", "SET", long, "v")
+	if err := cheap(); err != nil {
+		t.Errorf("the subscriber of a cheap pattern did not get the event: %v", err)
+	}
+	if expensive() == nil {
+		t.Error("the subscriber of expensive patterns was not disconnected")
+	}
+}
+
+// TestLargeValueIsProcessedOnce sends requests that time out if a large value is processed again for each argument.
+func TestLargeValueIsProcessedOnce(t *testing.T) {
+	t.Parallel()
+	const n = 20000
+	nodes, clients := troupe(t, 2, 4, false)
+	large, small := strings.Repeat("m", 4<<20), numbered("small%d", n/10)
+	resultOf(t, clients[0], "ZADD", "z", 1, large)
+	resultOf(t, clients[0], "SADD", "s", large)
+	resultOf(t, clients[0], "SETBIT", "bits", 64<<20, 1)
+	resultOf(t, clients[0], repeated([]any{"XADD", "x", "1-1"}, 200000, "f", "v")...)
+	resultOf(t, clients[0], "XGROUP", "CREATE", "x", "g", "$")
+	resultOf(t, clients[0], slices.Concat([]any{"EVAL", "for _, k in ipairs(KEYS) do redis.call('SADD', k, 1) end return 1",
+		len(small)}, small)...)
+	for _, c := range clients {
+		for _, key := range []string{"z", "s"} {
+			expect(t, c, "1", repeated([]any{"ZINTERCARD", n}, n, key)...)
+			expect(t, c, "0", repeated([]any{"ZDIFFSTORE", "out", n}, n, key)...)
+			for _, command := range []string{"ZUNIONSTORE", "ZINTERSTORE"} {
+				expect(t, c, "1", repeated([]any{command, "out", n}, n, key)...)
+				if score := c.ZScore(t.Context(), "out", large).Val(); score != n {
+					t.Errorf("%s of %s: got score %v, want %d", command, key, score, n)
+				}
+			}
+		}
+		expect(t, c, "1", append([]any{"ZDIFFSTORE", "out", n + 1, "z"}, numbered("missing%d", n)...)...)
+		expect(t, c, "1", append([]any{"ZDIFFSTORE", "out", len(small) + 1, "z"}, small...)...)
+		expect(t, c, "0", append([]any{"ZINTERCARD", len(small) + 1, "z"}, small...)...)
+		expect(t, c, "1", append([]any{"SDIFFSTORE", "out", "s"}, small...)...)
+		expect(t, c, "8388609", append([]any{"BITOP", "AND", "out", "bits"}, numbered("missing%d", n)...)...)
+		expect(t, c, "0", "BITCOUNT", "out")
+		resultOf(t, c, append(repeated([]any{"XCLAIM", "x", "g", "c", 0}, n, "1-1"), "JUSTID")...)
+	}
+
+	resultOf(t, clients[0], repeated([]any{"RPUSH", "list"}, 5*16384, "e")...)
+	resultOf(t, clients[0], "SET", "weight_e", strings.Repeat("w", 220))
+	configureAll(t, nodes, "proto-max-reply-len", "4mb")
+	for _, c := range clients {
+		wantError(t, c, reply.ErrTooLarge, "SORT", "list", "BY", "weight_*", "ALPHA", "LIMIT", 0, 1)
+		wantError(t, c, reply.ErrTooLarge, "SORT", "list", "BY", "hash_*->"+large[:1000], "LIMIT", 0, 1)
+		streams := repeated([]any{"XREADGROUP", "GROUP", "g", large[:1<<20], "STREAMS"}, 100, "x")
+		wantError(t, c, reply.ErrTooLarge, repeated(streams, 100, ">")...)
+	}
+}
