@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/stream"
 )
 
 // numbered returns n arguments, each made from the format and its number.
@@ -103,7 +104,20 @@ func TestLargeValueIsProcessedOnce(t *testing.T) {
 	for _, c := range clients {
 		wantError(t, c, reply.ErrTooLarge, "SORT", "list", "BY", "weight_*", "ALPHA", "LIMIT", 0, 1)
 		wantError(t, c, reply.ErrTooLarge, "SORT", "list", "BY", "hash_*->"+large[:1000], "LIMIT", 0, 1)
-		streams := repeated([]any{"XREADGROUP", "GROUP", "g", large[:1<<20], "STREAMS"}, 100, "x")
-		wantError(t, c, reply.ErrTooLarge, repeated(streams, 100, ">")...)
+	}
+}
+
+func TestConsumerNamesAreLimited(t *testing.T) {
+	t.Parallel()
+	_, clients := troupe(t, 1, 1, false)
+	c, name := clients[0], strings.Repeat("n", stream.MaxName)
+	expect(t, c, "OK", "XGROUP", "CREATE", "x", name, "$", "MKSTREAM")
+	expect(t, c, "1", "XGROUP", "CREATECONSUMER", "x", name, name)
+	for _, args := range [][]any{
+		{"XGROUP", "CREATE", "x", name + "n", "$"}, {"XGROUP", "CREATECONSUMER", "x", name, name + "n"},
+		{"XREADGROUP", "GROUP", name, name + "n", "STREAMS", "x", ">"},
+		{"XCLAIM", "x", name, name + "n", 0, "1-1"}, {"XAUTOCLAIM", "x", name, name + "n", 0, "0"},
+	} {
+		wantError(t, c, stream.ErrLongName, args...)
 	}
 }

@@ -119,7 +119,10 @@ func (r *streamRead) readKeys(t *saga.Tx, words [][]byte, grouped bool, noAck []
 	}
 	r.keys, r.ids = words[:len(words)/2], words[len(words)/2:]
 	if grouped {
-		t.Require((len(r.keys) - 1) * (len(r.group[0]) + len(r.group[1]))) // the step for each key has both names
+		if max(len(r.group[0]), len(r.group[1])) > stream.MaxName {
+			t.Out.Error(stream.ErrLongName)
+			return false
+		}
 		r.group = append(r.group, noAck...)
 	}
 	return true

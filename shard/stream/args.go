@@ -97,3 +97,19 @@ func errNoGroup(key, group []byte) reply.Error {
 func errNoGroupOf(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) + "'")
 }
+
+// MaxName is the most bytes that the name of a group or a consumer may have, because the undo journal and the
+// replication log repeat both names for every pending entry.
+const MaxName = 1024
+
+// ErrLongName is the response to a name that exceeds MaxName.
+const ErrLongName reply.Error = "ERR the name of a consumer group or consumer may have at most 1024 bytes"
+
+// checkName reports whether argument i may be a name, and writes the error if not.
+func checkName(c *engine.Ctx, i int) bool {
+	if len(c.Args[i]) > MaxName {
+		c.Out.Error(ErrLongName)
+		return false
+	}
+	return true
+}

@@ -116,7 +116,7 @@ func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 
 // claimFor returns the claim on the group that the arguments name, or writes the error.
 func claimFor(c *engine.Ctx) (k claim, ok bool) {
-	if k.s, ok = find(c); !ok {
+	if k.s, ok = find(c); !ok || !checkName(c, 3) {
 		return k, false
 	}
 	if k.s != nil {

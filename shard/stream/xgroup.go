@@ -227,7 +227,7 @@ func lastOf(c *engine.Ctx, s *Stream, parse func(text []byte, seq uint64) (ID, b
 
 func xgroupCreate(c *engine.Ctx) {
 	o, ok := readGroupOptions(c, true)
-	if !ok {
+	if !ok || !checkName(c, 3) {
 		return
 	}
 	s, ok := find(c)
@@ -299,7 +299,7 @@ func xgroupDestroy(c *engine.Ctx) {
 func xgroupCreateconsumer(c *engine.Ctx) {
 	s, g, ok := findGroup(c, false)
 	switch {
-	case !ok:
+	case !ok || !checkName(c, 4):
 	case g.consumer(c.Args[4]) != nil:
 		c.Out.Int(0)
 	default:
