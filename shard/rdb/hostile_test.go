@@ -79,7 +79,8 @@ var hostile = map[string]string{
 	"a negative number of added entries":      "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00",
 	"an unknown type":                         "\x63\x01",
 	"a module":                                "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
-	"a hash whose fields expire":              "\x19\x01",
+	"a hash whose fields expire":              "\x16\x01\x05\x01a\x01b",
+	"a field without its expiry":              "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
 }
 
 func TestHostilePayloads(t *testing.T) {

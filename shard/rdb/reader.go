@@ -181,7 +181,7 @@ func (r *reader) next() bool {
 		r.skipModuleData()
 	case opVendor:
 		if r.valkey {
-			r.fail("the source was in the middle of a slot migration: wait for its end")
+			r.fail("%w", ErrSlotMigration)
 		} else {
 			r.fail("metadata that a module has attached to a key, which %w", ErrNotThere)
 		}
@@ -190,6 +190,9 @@ func (r *reader) next() bool {
 	}
 	return true
 }
+
+// ErrSlotMigration is the error for a snapshot that Valkey wrote while it was importing slots from another node.
+var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: wait for its end")
 
 // expires sets the next key's expiry. One before 1970 is over too.
 func (r *reader) expires(at int64) { r.Expiry = max(at, 1) }

@@ -42,7 +42,10 @@ func (d *decoder) value(kind byte) (empty bool) {
 		return false
 	}
 	of, there := kinds[kind]
-	if !there {
+	withExpiry := kind == typeOldHashTTL || !d.valkey && kind >= typeOldHashPackTTL && kind <= typeHashPackTTL
+	if withExpiry {
+		of.kind = keyspace.Hash
+	} else if !there {
 		d.refuse(kind)
 		return false
 	}
@@ -52,6 +55,8 @@ func (d *decoder) value(kind byte) (empty bool) {
 		d.elements(kind)
 	case typeListZiplists, typeListNodes:
 		d.nodes(kind, of.form)
+	case typeOldHashTTL, typeOldHashPackTTL, typeHashTTL, typeHashPackTTL:
+		d.hashWithExpiry(kind)
 	case typeSetIntset:
 		d.integers()
 	default:
@@ -76,8 +81,6 @@ func (d *decoder) refuse(kind byte) {
 	switch {
 	case kind == typeOldModule || kind == typeModule:
 		d.fail("a value of the module %s, which %w", moduleName(d.length()), ErrNotThere)
-	case kind == typeOldHashTTL, !d.valkey && kind >= typeOldHashPackTTL && kind <= typeHashPackTTL:
-		d.fail("a hash whose fields expire, which %w", ErrNotThere)
 	case !d.valkey && kind == typeArray:
 		d.fail("an array, which %w", ErrNotThere)
 	default:
@@ -111,6 +114,44 @@ func (d *decoder) elements(kind byte) {
 			val = d.oldScore()
 		}
 		d.addElement(d.name, val)
+	}
+}
+
+// hashWithExpiry reads a hash in an encoding that stores an expiry with each field. Redis keeps such an encoding after
+// the last expiry has been removed, so the hash is refused only if a field really has one.
+func (d *decoder) hashWithExpiry(kind byte) {
+	add := func(value []byte, expires bool) {
+		if expires {
+			d.fail("a hash whose fields expire, which %w", ErrNotThere)
+		} else if d.err == nil {
+			d.addElement(d.name, value)
+		}
+	}
+	if kind == typeHashTTL || kind == typeHashPackTTL {
+		d.uint64() // This is the earliest expiry, which may be out of date.
+	}
+	var value []byte
+	if kind == typeOldHashTTL || kind == typeHashTTL {
+		for n := d.length(); n > 0 && d.err == nil; n-- {
+			// Redis writes the expiry first, with 0 for none. Valkey writes it last, with -1 for none.
+			expires := !d.valkey && d.length() != 0
+			d.name = append(d.name[:0], d.text()...)
+			value = append(value[:0], d.text()...)
+			add(value, expires || d.valkey && int64(d.uint64()) != -1)
+		}
+		return
+	}
+	s := sequenceOf(inListpack, d.text())
+	for name, ok := s.next(); ok && d.err == nil; name, ok = s.next() {
+		d.name = append(d.name[:0], name...)
+		value, _ = s.next()
+		expiry, complete := s.next()
+		if s.bad = !complete; complete {
+			add(value, string(expiry) != "0")
+		}
+	}
+	if !s.whole() {
+		d.fail("a small %v is damaged", d.kind)
 	}
 }
 
