@@ -57,7 +57,9 @@ func importCommand() *cobra.Command {
 		"Reads every key, value and expiry from the source and from the cluster with ordinary read commands, while the source serves. "+
 			"It ends with an error if any differs.")
 	add("switch", (*importing).switchOver, "Stop writes at the source, and take them here",
-		"Pauses writes at the source, waits for the last of them, and lets clients write here. The source keeps its keys, and refuses writes from then on, so that none is lost there.")
+		"Pauses writes at the source, waits for the last of them, and lets clients write here. The source keeps its keys, and refuses writes from then on, so that none is lost there. "+
+			"So do its replicas. The switch is refused if a failover has replaced the source. "+
+			"Afterwards stop any Sentinels before the source. A restart of a source server lifts its write block.")
 	add("stop", (*importing).stop, "Stop following, and leave the source as it is",
 		"Ends the import, as REPLICAOF NO ONE does. The cluster keeps what it has and takes writes; so does the source.")
 	return cmd

@@ -58,7 +58,27 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	if err == nil {
 		a.job.note(func(s *Status) { s.Applied += int64(n) })
 	}
+	var failed fatal
+	var why reply.Error
+	if errors.As(err, &failed) && errors.As(failed.error, &why) && isGenericError(why) {
+		return fatal{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
+	}
 	return err
+}
+
+// isGenericError reports whether an error has the code ERR, as all errors about a command's arguments do.
+func isGenericError(why reply.Error) bool {
+	return strings.HasPrefix(strings.TrimPrefix(string(why), execAbortPrefix), "ERR ")
+}
+
+const execAbortPrefix = "EXECABORT Transaction discarded because of: "
+
+// advice tells the user what to do about a command that Troupe cannot execute.
+func (a *applier) advice() string {
+	if a.job.upload != nil {
+		return "run BGREWRITEAOF at the source and import the rewritten AOF, or import its RDB file instead"
+	}
+	return "change the source's clients to use only the commands and options of Redis 7.0, and import again"
 }
 
 // run carries out n commands, perhaps as a transaction, and returns the first error.
@@ -120,7 +140,7 @@ func judge(err error) error {
 	if !errors.As(err, &why) {
 		return err
 	}
-	text := strings.TrimPrefix(string(why), "EXECABORT Transaction discarded because of: ")
+	text := strings.TrimPrefix(string(why), execAbortPrefix)
 	if code, _, _ := strings.Cut(text, " "); slices.Contains(passing, code) {
 		return err
 	}
@@ -135,9 +155,10 @@ var control = []string{"select", "multi", "exec", "function", "script", "xgroup"
 func (a *applier) admits(name []byte) (bool, error) {
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:
-		return false, fatal{fmt.Errorf("the source has used %.40q, a command that Troupe does not have", name)}
+		return false, fatal{fmt.Errorf("the source has used %.40q, a command that Troupe does not have: %s",
+			name, a.advice())}
 	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(control, info.Name):
-		return false, fatal{fmt.Errorf("the source has sent %.40q, which writes nothing", name)}
+		return false, fatal{fmt.Errorf("the source has sent %.40q, which writes nothing: %s", name, a.advice())}
 	}
 	return true, nil
 }

@@ -36,6 +36,7 @@ func runAttempt(j *job, o *origin) error {
 		return err
 	}
 	j.note(func(s *Status) { s.Source = v.Source })
+	j.topology.addReplicas(v.replicas)
 	a := &attempt{job: j, origin: o, survey: v, losses: lastLoss(j.Server)}
 	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
 	for _, addr := range v.Masters {
@@ -50,6 +51,9 @@ func runAttempt(j *job, o *origin) error {
 		all.Go(func() { a.cancel(a.watch(l)) })
 	}
 	a.eachLink((*link).receive)
+	if a.ctx.Err() == nil && a.layout != "" {
+		a.eachLink((*link).checkLayout)
+	}
 	if a.ctx.Err() == nil {
 		a.install()
 	}
@@ -122,7 +126,14 @@ func (a *attempt) watch(l *link) error {
 				continue // the link tells of that
 			}
 		}
-		at, _, err := s.position()
+		var at position
+		about, err := s.info("replication")
+		if err == nil {
+			at, _, err = parsePosition(about)
+		}
+		if a.layout == "" {
+			a.job.topology.addReplicas(listedReplicas(about))
+		}
 		if err == nil && !a.troupe {
 			l.behind.Store(max(at.offset-l.offset.Load(), 0))
 			a.job.note(a.sumBehind)

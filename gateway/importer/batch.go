@@ -39,11 +39,13 @@ type boundary struct {
 type batches struct {
 	in io.Reader
 	// wants tells by its name whether a command goes into the batch.
-	wants  func(name []byte) (bool, error)
-	parser resp.Parser
-	buffer []byte
-	parsed int // how much of it
-	batch  batch
+	wants func(name []byte) (bool, error)
+	// observe, if not nil, is called with each command.
+	observe func(args [][]byte)
+	parser  resp.Parser
+	buffer  []byte
+	parsed  int // how much of it
+	batch   batch
 }
 
 // next waits for the next batch, which is valid until the next call. With an error the batch has what was whole before that.
@@ -73,6 +75,9 @@ func (r *batches) next() (*batch, error) {
 		}
 		if rest[0] == '#' {
 			continue
+		}
+		if r.observe != nil {
+			r.observe(args)
 		}
 		text := rest[:n]
 		if older := translate(args); older != nil {

@@ -33,6 +33,8 @@ type job struct {
 	attempt atomic.Pointer[attempt] // nil: there is none just now
 	busy    sync.Mutex              // is held by a check or a switch
 
+	topology topology
+
 	mu     sync.Mutex
 	status Status
 }

@@ -54,6 +54,10 @@ func (l *link) receive() (err error) {
 	l.id.Store(at.id)
 	l.offset.Store(at.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) { return l.staged.verify(l.staged.record(in)) })
+	var malformed fatal
+	if errors.As(err, &malformed) && errors.Is(malformed.error, rdb.ErrSlotMigration) {
+		return errResharding
+	}
 	var lost broken
 	if errors.As(err, &lost) {
 		return fmt.Errorf("%w before its snapshot was complete; its log has the reason, which is often a failed "+
@@ -66,6 +70,16 @@ func (l *link) receive() (err error) {
 	ctx, l.stopKeepAlive = context.WithCancel(l.ctx)
 	go s.keepAlive(ctx)
 	return nil
+}
+
+// checkLayout returns errResharding if slots have moved while the snapshots were taken, which may then overlap.
+func (l *link) checkLayout() error {
+	s, err := l.origin.dial(l.ctx, l.addr)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	return s.hasLayout(l.layout)
 }
 
 // load adds the staged snapshot to the cluster.
@@ -139,7 +153,7 @@ func (l *link) follow(s *server, in io.Reader) error {
 		return err
 	}
 	asked := false
-	r := &batches{in: in, wants: func(name []byte) (bool, error) {
+	r := &batches{in: in, observe: l.job.topology.observe, wants: func(name []byte) (bool, error) {
 		asked = asked || engine.IsWord(name, "REPLCONF")
 		return l.wants(name)
 	}}
@@ -162,6 +176,8 @@ func (l *link) wants(name []byte) (bool, error) {
 	switch {
 	case is("PING"), is("REPLCONF"):
 		return false, nil
+	case is("CLUSTER"), is("TRIMSLOTS"): // These are steps of an atomic slot migration.
+		return false, errResharding
 	case len(l.links) == 1:
 	case is("FUNCTION"):
 		return l.leads(), nil

@@ -19,6 +19,8 @@ type survey struct {
 	layout string // of a Redis Cluster, see server.layout; "": it is none
 	// troupe tells that it is a Troupe, whose streams have offsets of their own.
 	troupe bool
+	// replicas are those of a source that is not a Redis Cluster.
+	replicas []string
 }
 
 var errResharding = errors.New("slots of the source are changing their masters")
@@ -40,7 +42,7 @@ func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
 	}
 	v := &survey{Source: Source{Address: o.url.Host, Version: about["redis_version"]}, troupe: about["troupe_version"] != ""}
 	if about["cluster_enabled"] != "1" || v.troupe {
-		v.Masters = []string{s.addr}
+		v.Masters, v.replicas = []string{s.addr}, listedReplicas(about)
 		v.add(about, o.srv.Table)
 		return v, nil
 	}
@@ -106,6 +108,11 @@ func (s *server) position() (at position, master bool, err error) {
 	if err != nil {
 		return at, false, err
 	}
+	return parsePosition(about)
+}
+
+// parsePosition is position for a reply to INFO.
+func parsePosition(about map[string]string) (at position, master bool, err error) {
 	at.id = about["master_replid"]
 	at.offset, err = strconv.ParseInt(about["master_repl_offset"], 10, 64)
 	return at, about["role"] == "master", err
@@ -125,12 +132,7 @@ func (s *server) layout() (layout string, masters []string, err error) {
 		if len(columns) <= firstSlots {
 			continue
 		}
-		addr, _, _ := strings.Cut(columns[address], "@")
-		if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
-			addr = net.JoinHostPort(addr[:colon], addr[colon+1:])
-		} else { // a node that has met no other does not know its address
-			addr = s.addr
-		}
+		addr := cmp.Or(nodeAddress(columns[address]), s.addr) // a node that has met no other does not know its address
 		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
 	}
 	if strings.Contains(layout, "[") || layout == "" {
@@ -139,7 +141,32 @@ func (s *server) layout() (layout string, masters []string, err error) {
 	return layout, masters, nil
 }
 
-// hasLayout returns errResharding if the server sees another layout.
+// nodeAddress returns the client address in a column of CLUSTER NODES, or "" if that has no host.
+func nodeAddress(column string) string {
+	addr, _, _ := strings.Cut(column, "@")
+	if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
+		return net.JoinHostPort(addr[:colon], addr[colon+1:])
+	}
+	return ""
+}
+
+// checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration, which CLUSTER NODES
+// does not show although two masters then have the same keys. Valkey marks such a migration in its snapshots instead.
+func (s *server) checkMigration() error {
+	text, err := s.do("CLUSTER", "INFO")
+	if err != nil && !refused(err) {
+		return err
+	}
+	info := parseInfo(text)
+	for _, name := range []string{"cluster_slot_migration_active_tasks", "cluster_slot_migration_active_trim_running"} {
+		if n := info[name]; n != "" && n != "0" {
+			return errResharding
+		}
+	}
+	return nil
+}
+
+// hasLayout returns errResharding if the server sees another layout, or is migrating slots.
 func (s *server) hasLayout(layout string) error {
 	if layout == "" {
 		return nil
@@ -148,5 +175,8 @@ func (s *server) hasLayout(layout string) error {
 	if err == nil && now != layout {
 		return errResharding
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return s.checkMigration()
 }

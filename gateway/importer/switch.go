@@ -36,6 +36,9 @@ type oldMaster struct {
 	link   *link
 	was    []string // its values of closing; nil: they cannot be set
 	paused bool
+
+	replicas  []oldReplica
+	monitored bool // by Sentinel
 }
 
 // switchOver makes the cluster take the source's place. The source stops taking writes, the links carry out what is left, and
@@ -60,7 +63,7 @@ func (j *job) switchOver() error {
 	}
 	began := time.Now()
 	if err := masters.close(); err != nil {
-		if stuck := masters.each((*oldMaster).reopen); stuck != nil {
+		if stuck := masters.each((*oldMaster).reopenAll); stuck != nil {
 			return fmt.Errorf("%v; and the source may still refuse writes, see min-replicas-to-write and CLIENT UNPAUSE there: %w", err, stuck)
 		}
 		return err
@@ -78,6 +81,7 @@ func (j *job) switchOver() error {
 			_, _ = m.do("CLIENT", "UNPAUSE") // else the pause ends by itself
 		}
 	}
+	note += masters.shutdownAdvice()
 	j.Log.Info("the cluster has taken the source's place", "source", a.Address, "pause", pause)
 	j.note(func(s *Status) {
 		s.Phase, s.Problem, s.Behind, s.PauseMillis, s.Note = Done, "", 0, float64(pause.Microseconds())/1000, note
@@ -88,7 +92,10 @@ func (j *job) switchOver() error {
 type oldMasters []oldMaster
 
 // each calls f with all masters at the same time.
-func (all oldMasters) each(f func(*oldMaster) error) error {
+func (all oldMasters) each(f func(*oldMaster) error) error { return concurrently(all, f) }
+
+// concurrently calls f with all elements at the same time, and returns the first error.
+func concurrently[T any](all []T, f func(*T) error) error {
 	errs := make([]error, len(all))
 	var calls sync.WaitGroup
 	for i := range all {
@@ -101,7 +108,9 @@ func (all oldMasters) each(f func(*oldMaster) error) error {
 // close returns when the masters take no writes, and the cluster has all that they have taken. Clients get no error before
 // the switch is nearly certain.
 func (all oldMasters) close() error {
-	for _, step := range []func(*oldMaster) error{(*oldMaster).pause, (*oldMaster).catchUp, (*oldMaster).refuse, (*oldMaster).catchUp} {
+	for _, step := range []func(*oldMaster) error{
+		(*oldMaster).pause, (*oldMaster).catchUp, (*oldMaster).refuse, (*oldMaster).catchUp, (*oldMaster).blockReplicas,
+	} {
 		if err := all.each(step); err != nil {
 			return err
 		}
@@ -109,20 +118,20 @@ func (all oldMasters) close() error {
 	return nil
 }
 
-// prepare connects, and waits until the link is close behind the master.
+// prepare connects, checks that no failover has replaced the master, and waits until the link is close behind it.
 func (m *oldMaster) prepare(ctx context.Context) (err error) {
 	if m.server, err = m.link.origin.dial(ctx, m.link.addr); err != nil {
 		return err
 	}
-	for _, setting := range closing {
-		was, err := m.do("CONFIG", "GET", setting[0])
-		if err == nil {
-			_, err = m.do("CONFIG", "SET", setting[0], was)
-		}
-		if m.was = append(m.was, was); err != nil {
-			m.was = nil
-			break
-		}
+	m.was = m.readClosing()
+	if err := m.catchUp(); err != nil {
+		return err
+	}
+	if err := m.findReplicas(ctx); err != nil {
+		return err
+	}
+	if err := m.checkSentinels(ctx); err != nil {
+		return err
 	}
 	for first := time.Now(); ; {
 		began := time.Now()
@@ -132,6 +141,34 @@ func (m *oldMaster) prepare(ctx context.Context) (err error) {
 	}
 }
 
+// readClosing returns the server's values of closing, or nil if they cannot be set.
+func (s *server) readClosing() (values []string) {
+	for _, setting := range closing {
+		value, err := s.do("CONFIG", "GET", setting[0])
+		if err == nil {
+			_, err = s.do("CONFIG", "SET", setting[0], value)
+		}
+		if err != nil {
+			return nil
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+// setClosing restores values that readClosing has returned. With nil it makes the server refuse writes.
+func (s *server) setClosing(values []string) error {
+	for i, setting := range closing {
+		if values != nil {
+			setting[1] = values[i]
+		}
+		if _, err := s.do("CONFIG", "SET", setting[0], setting[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // catchUp waits until the link has carried out all that the master has done so far.
 func (m *oldMaster) catchUp() error {
 	l := m.link
@@ -139,7 +176,8 @@ func (m *oldMaster) catchUp() error {
 	case err != nil:
 		return err
 	case !master:
-		return fmt.Errorf("%s is a replica, so writes cannot be stopped there: stop them at its master, and then `troupe import stop`", m.addr)
+		return fmt.Errorf("%s is a replica, so writes cannot be stopped there: import again from its master, "+
+			"or stop them there and then run `troupe import stop`", m.addr)
 	case at.id != l.id.Load():
 		return errOtherStream
 	default:
@@ -161,13 +199,11 @@ func (m *oldMaster) pause() error {
 	return nil
 }
 
-func (m *oldMaster) refuse() (err error) {
-	if m.was == nil {
-		_, err = m.do("CLIENT", "PAUSE", longPause, "WRITE")
+func (m *oldMaster) refuse() error {
+	if m.was != nil {
+		return m.setClosing(nil)
 	}
-	for i := 0; i < len(m.was) && err == nil; i++ {
-		_, err = m.do("CONFIG", "SET", closing[i][0], closing[i][1])
-	}
+	_, err := m.do("CLIENT", "PAUSE", longPause, "WRITE")
 	return err
 }
 
@@ -178,8 +214,8 @@ func (m *oldMaster) reopen() error {
 		return err
 	}
 	defer s.close()
-	for i := 0; i < len(m.was) && err == nil; i++ {
-		_, err = s.do("CONFIG", "SET", closing[i][0], m.was[i])
+	if m.was != nil {
+		err = s.setClosing(m.was)
 	}
 	if m.paused && err == nil {
 		_, err = s.do("CLIENT", "UNPAUSE")

@@ -1,0 +1,219 @@
+package robustness
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/importer"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+var immediateSync = []string{"--repl-diskless-sync", "no", "--hz", "100"}
+
+func startRedisReplica(t *testing.T, master string, args ...string) string {
+	host, port, _ := net.SplitHostPort(master)
+	addr := startRedis(t, append(args, "--replicaof", host, port)...).Addr
+	awaitField(t, addr, "master_link_status", "up")
+	return addr
+}
+
+// awaitReply waits until the reply to a command contains a text.
+func awaitReply(t *testing.T, addr, part string, args ...string) {
+	t.Helper()
+	c := dial(t, addr)
+	patiently(t, fmt.Sprintf("%q in the reply to %q", part, args), func() bool {
+		v, _ := c.Do(limit, args...)
+		return strings.Contains(string(v.Text), part) || strings.Contains(v.Format(), part)
+	})
+}
+
+// startRedisClusterPair starts two nodes of a Redis Cluster, of which the first has the slots up to last.
+func startRedisClusterPair(
+	t *testing.T, start func(testing.TB, ...string) *target.Server, last int,
+) (addrs, ids [2]string) {
+	for i := range addrs {
+		addrs[i] = start(t, slices.Concat([]string{"--cluster-enabled", "yes"}, withDebug, immediateSync)...).Addr
+		ids[i] = string(must(t, addrs[i], "CLUSTER", "MYID").Text)
+		must(t, addrs[i], "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
+	}
+	must(t, addrs[0], "CLUSTER", "ADDSLOTSRANGE", "0", fmt.Sprint(last))
+	if last < 16383 {
+		must(t, addrs[1], "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(last+1), "16383")
+	}
+	host, port, _ := net.SplitHostPort(addrs[1])
+	bus := string(must(t, addrs[1], "CONFIG", "GET", "cluster-port").Elems[1].Text)
+	must(t, addrs[0], "CLUSTER", "MEET", host, port, bus)
+	for i, addr := range addrs {
+		awaitReply(t, addr, ids[1-i], "CLUSTER", "NODES")
+		awaitReply(t, addr, "cluster_state:ok", "CLUSTER", "INFO")
+	}
+	return addrs, ids
+}
+
+func TestSwitchRefusesDeposedMaster(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
+	replica := startRedisReplica(t, source)
+	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	runLines(t, replica, "REPLICAOF NO ONE|SET new 1")
+	troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
+	must(t, replica, "SET", "new", "2")
+
+	// A new import has never seen the replica, so only a Sentinel can tell. This one has completed the failover, and
+	// is kept from demoting the old master.
+	troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+	runLines(t, source, "ACL SETUSER default -slaveof -replicaof")
+	host, port, _ := net.SplitHostPort(source)
+	startSentinel(t, replica, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
+	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
+	troupeImport(t, node, 1, "names "+replica, "switch")
+	must(t, source, "SET", "open", "1")
+	expectReply(t, node, "READONLY", "SET", "k", "1")
+}
+
+func TestSwitchBlocksReplicas(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
+	replica, locked := startRedisReplica(t, source), startRedisReplica(t, source)
+	must(t, locked, "CONFIG", "SET", "requirepass", "other")
+	startSentinel(t, source, "")
+	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
+	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	text := strings.Join(strings.Fields(troupeImport(t, node, 0, "before their master: "+locked+".", "switch")), " ")
+	for _, part := range []string{"promoted: " + replica + ".", "Stop the Sentinels first", "lifts its write block"} {
+		if !strings.Contains(text, part) {
+			t.Errorf("the switch does not say %q:\n%s", part, text)
+		}
+	}
+	must(t, replica, "REPLICAOF", "NO", "ONE")
+	expectReply(t, replica, "NOREPLICAS", "SET", "lost", "1")
+}
+
+func TestSwitchAndRedisClusterFailover(t *testing.T) {
+	t.Parallel()
+	for _, deposed := range []bool{false, true} {
+		t.Run(fmt.Sprint("deposed=", deposed), func(t *testing.T) {
+			t.Parallel()
+			node := startNode(t).Addr
+			addrs, ids := startRedisClusterPair(t, target.StartValkey, 16383)
+			master, replica := addrs[0], addrs[1]
+			must(t, replica, "CLUSTER", "REPLICATE", ids[0])
+			awaitField(t, replica, "master_link_status", "up")
+			awaitReply(t, master, "slave "+ids[0], "CLUSTER", "NODES")
+			troupeImport(t, node, 0, "follows each change", "redis://"+master)
+			if deposed {
+				// The old master drops all cluster packets, so it does not learn of the failover.
+				must(t, master, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
+				must(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+				troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
+				return
+			}
+			troupeImport(t, node, 0, "promoted: "+replica, "switch")
+			must(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+			awaitReply(t, replica, "NOREPLICAS", "SET", "lost", "1")
+		})
+	}
+}
+
+func TestImportSurvivesAtomicSlotMigration(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"Redis8.8", "Valkey9.1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			node := startNode(t).Addr
+			addrs, ids := startRedisClusterPair(t, migrationSources[name], 8000)
+			must(t, addrs[0], "SET", "b", "1") // The key is in slot 3300.
+			troupeImport(t, node, 0, "follows each change", "redis://"+addrs[0])
+			if name == "Redis8.8" {
+				runLines(t, addrs[1], "CLUSTER MIGRATION IMPORT 3300 3300")
+			} else {
+				// The migration is held until the import has asked twice more for a snapshot, so it has seen one from
+				// the middle of the migration.
+				runLines(t, addrs[0], "DEBUG SLOTMIGRATION PREVENT-PAUSE 1|"+
+					"CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+ids[1])
+				patiently(t, "further snapshots", func() bool {
+					n, _ := strconv.Atoi(infoField(t, addrs[1], "sync_full"))
+					return n >= 3
+				})
+				runLines(t, addrs[0], "DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
+			}
+			awaitReply(t, addrs[1], "OK", "SET", "{b}2", "moved")
+			awaitReply(t, node, "moved", "GET", "{b}2")
+			awaitSync(t, node, 2)
+			expectReply(t, node, `"1"`, "GET", "b")
+		})
+	}
+}
+
+func TestImportHashWithoutFieldExpiry(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"Redis8.8", "Valkey9.1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, node := t.TempDir(), startNode(t).Addr
+			source := migrationSources[name](t, append([]string{"--dir", dir}, immediateSync...)...).Addr
+			keys := []string{"small", "large", "read"}
+			for _, key := range keys {
+				runLines(t, source, "HSET "+key+" a 1 7 8 9 0")
+			}
+			runLines(t, source, "HSET large long "+strings.Repeat("x", 100)+"|HGETEX read PERSIST FIELDS 1 a|"+
+				"HEXPIRE small 9000 FIELDS 1 a|HPERSIST small FIELDS 1 a|"+
+				"HEXPIRE large 9000 FIELDS 1 a|HPERSIST large FIELDS 1 a|SAVE")
+			compare := func(how string) {
+				for _, key := range keys {
+					read := []string{"HMGET", key, "a", "7", "9", "long"}
+					if got, want := must(t, node, read...).Format(), must(t, source, read...).Format(); got != want {
+						t.Errorf("%s: %s is %s, expected %s", how, key, got, want)
+					}
+				}
+			}
+			for _, key := range keys {
+				must(t, node, "RESTORE", key, "0", string(must(t, source, "DUMP", key).Text))
+			}
+			compare("RESTORE")
+			troupeImport(t, node, 0, "Imported", filepath.Join(dir, "dump.rdb"), "--yes")
+			compare("RDB file")
+			troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+			runLines(t, source, "HGETEX small PERSIST FIELDS 1 a|HPERSIST large FIELDS 1 a|SET done yes")
+			awaitReply(t, node, "yes", "GET", "done")
+			compare("live import")
+			troupeImport(t, node, 0, "takes writes", "stop")
+			runLines(t, source, "HEXPIRE large 9000 FIELDS 1 a")
+			expectReply(t, node, "ERR", "RESTORE", "k", "0", string(must(t, source, "DUMP", "large").Text))
+		})
+	}
+}
+
+func TestImportExplainsNewerCommands(t *testing.T) {
+	t.Parallel()
+	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
+	source := target.StartRedis8(t, immediateSync...).Addr
+	file := filepath.Join(t.TempDir(), "appendonly.aof")
+	for line, named := range map[string]string{"XDELEX x DELREF IDS 1 1-1": `"XDELEX"`, "BITOP DIFF d a b": `"BITOP DIFF"`} {
+		var args [][]byte
+		for _, word := range strings.Fields(line) {
+			args = append(args, []byte(word))
+		}
+		if err := os.WriteFile(file, wire.Command(args...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		fromFile := troupeImport(t, node, 1, "run BGREWRITEAOF", file, "--yes")
+
+		runLines(t, source, "FLUSHALL|MSET a 1 b 2|XADD x 1-1 f v")
+		troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+		runLines(t, source, line)
+		patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+		live := troupeImport(t, node, 1, "only the commands and options of Redis 7.0", "status")
+		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
+			t.Errorf("the errors do not name %s:\n%s\n%s", named, fromFile, live)
+		}
+		troupeImport(t, node, 0, "takes writes", "stop")
+	}
+}
