@@ -165,10 +165,10 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 
 func TestLibrariesShareABudget(t *testing.T) {
 	e, code := New(Options{}), libraryOf("for i = 1, 6000 do end", "return 1")
-	if _, err := e.readLibraries([]string{code}, 10_000); err != nil {
+	if _, err := e.readLibraries([]string{code}, 10_000, maxRestoredNames); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.readLibraries([]string{code, code}, 10_000); err != errLoadTimeout {
+	if _, err := e.readLibraries([]string{code, code}, 10_000, maxRestoredNames); err != errLoadTimeout {
 		t.Errorf("two libraries that together exceed the budget: %v", err)
 	}
 }

@@ -39,20 +39,26 @@ func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 
 // ReadLibraries is ReadLibrary for all libraries of a file.
 func (e *Engine) ReadLibraries(codes []string) (*Functions, error) {
-	return e.readLibraries(codes, math.MaxInt64)
+	return e.readLibraries(codes, math.MaxInt64, math.MaxInt)
 }
 
 // RestoreLibraries is ReadLibraries for a client's payload, whose libraries share one budget of instructions.
 func (e *Engine) RestoreLibraries(codes []string) (*Functions, error) {
-	return e.readLibraries(codes, restoreSteps)
+	return e.readLibraries(codes, restoreSteps, maxRestoredNames)
 }
 
-func (e *Engine) readLibraries(codes []string, budget int64) (*Functions, error) {
+// maxRestoredNames limits the bytes of all function names and descriptions in one FUNCTION RESTORE.
+const maxRestoredNames = 1 << 20
+
+func (e *Engine) readLibraries(codes []string, budget int64, nameBudget int) (*Functions, error) {
 	libraries := make([]*Library, len(codes))
 	for i, code := range codes {
 		var err error
 		if libraries[i], err = e.readLibrary(code, &budget); err != nil {
 			return nil, err
+		}
+		if nameBudget -= libraries[i].nameBytes(); nameBudget < 0 {
+			return nil, reply.Error("ERR the names and descriptions of the libraries' functions are too long")
 		}
 	}
 	return NewFunctions(libraries)
@@ -112,10 +118,10 @@ func (s *Functions) Codes() (codes []string) {
 	return codes
 }
 
-// Bytes returns the length of all code.
+// Bytes returns the length of all code, function names and descriptions.
 func (s *Functions) Bytes() (n int) {
 	for _, l := range s.Libraries {
-		n += len(l.Code)
+		n += len(l.Code) + l.nameBytes()
 	}
 	return n
 }

@@ -37,6 +37,18 @@ func NewLibrary(name, code string, functions []Function) *Library {
 	return l
 }
 
+// nameBytes returns the length of the names and descriptions of the functions. They can be much longer than the code,
+// because the code can compute them.
+func (l *Library) nameBytes() (n int) {
+	for i := range l.Functions {
+		f := &l.Functions[i]
+		if n += len(f.Name); f.Description != nil {
+			n += len(*f.Description)
+		}
+	}
+	return n
+}
+
 // compile compiles the library and keeps the result. The error is a reply.Error.
 func (l *Library) compile() (*compiled, error) {
 	if code := l.code.Load(); code != nil {

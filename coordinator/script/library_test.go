@@ -80,3 +80,21 @@ func TestArgumentsThatAreKept(t *testing.T) {
 		}
 	}
 }
+
+func TestComputedFunctionNamesCountTowardLimits(t *testing.T) {
+	var codes []string
+	for _, name := range strings.Split("abcdef", "") {
+		codes = append(codes, "#!lua name="+name+"\nredis.register_function(('"+name+"'):rep(200000), function() end)")
+	}
+	e := New(Options{})
+	set, err := e.RestoreLibraries(codes[:1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if set.Bytes() < 200000 {
+		t.Errorf("a library with a name of 200,000 bytes counts as %d bytes", set.Bytes())
+	}
+	if _, err := e.RestoreLibraries(codes); err == nil || !strings.Contains(err.Error(), "too long") {
+		t.Errorf("restoring 1.2 MB of names: %v", err)
+	}
+}
