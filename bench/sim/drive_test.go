@@ -27,6 +27,9 @@ var driveKinds = []worldKind{
 // count returns how many seeds of a kind are run. Those with checkpoints, and memberKinds, take longer, so there are fewer unless more are asked for.
 func (k *worldKind) count() int {
 	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
+	if *seeds == few && k.name == "three behind" { // Only one in twelve of these worlds meets LateHolders.
+		return few / 2
+	}
 	if *seeds == few && (members || k.make(0).Faults.Disk != nil) {
 		return few / 4
 	}
