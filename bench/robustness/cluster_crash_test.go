@@ -90,6 +90,7 @@ func TestClusterSurvivesKill(t *testing.T) {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, "--copies", "1")
+			c.losesData = true
 			c.start(c.nodes...)
 			fill(t, c.nodes[0], 2000) // early: nodes tell of their keys now and then
 			c.settle(c.nodes...)
@@ -147,6 +148,7 @@ func checkLoss(t *testing.T, from, victim *node, shards int, killed time.Time) {
 func TestClusterForgets(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--copies", "1")
+	c.losesData = true
 	victim, a, b := c.nodes[2], c.nodes[0], c.nodes[1]
 	fill(t, a, 2000)
 	lost := memberOf(victim.view(), victim.name).Shards

@@ -28,6 +28,7 @@ func held(st *session.ClusterStatus) (keys int64, shards int) {
 func TestClusterRecovered(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
+	c.losesData = true
 	left := c.nodes[2]
 	const keys = 300
 	for i := range keys {
@@ -85,6 +86,7 @@ func TestClusterRecovered(t *testing.T) {
 func TestClusterRecoveredUnderWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
+	c.losesData = true
 	left := c.nodes[2]
 	c.inSync(c.nodes...)
 	c.nodes[0].signal(syscall.SIGSTOP)
@@ -116,6 +118,7 @@ func TestClusterRecoveredUnderWrites(t *testing.T) {
 func TestClusterRecoveredAtStart(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
+	c.losesData = true
 	const keys = 500
 	fill(t, c.nodes[0], keys)
 	left := c.nodes[2]

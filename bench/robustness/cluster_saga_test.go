@@ -209,6 +209,7 @@ func TestClusterSagasEndByThemselves(t *testing.T) {
 	t.Parallel()
 	seed := random(t)
 	c := startCluster(t, 3, "--copies", "1") // with more hardly any transaction fails
+	c.losesData = true
 	for round := range *crashes {
 		victim, others := c.leads()
 		if round%2 == 0 {

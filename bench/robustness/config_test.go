@@ -139,12 +139,17 @@ func TestEveryDirective(t *testing.T) {
 	if got := do(t, c, "CONFIG", "REWRITE"); got != "+OK" || !strings.HasPrefix(textOfFile(path), "# kept\n") {
 		t.Fatalf("%s\n%s", got, textOfFile(path))
 	}
+	ours, user := settingsOf(t, c), do(t, c, "ACL", "GETUSER", "app")
+	if err := p.cmd.Process.Kill(); err != nil { // The next node needs its directory.
+		t.Fatal(err)
+	}
+	<-p.done
 	next := launch(t, asFileSays, path, "--port", "0")
 	for _, addr := range []string{next.addr(t), target.StartRedis(t, path).Addr} {
 		other := dial(t, addr)
-		inForceOrNamed(t, path, next.stdout.String(), settingsOf(t, c), settingsOf(t, other), "port")
-		if got, want := do(t, other, "ACL", "GETUSER", "app"), do(t, c, "ACL", "GETUSER", "app"); got != want {
-			t.Errorf("users %s, want %s", got, want)
+		inForceOrNamed(t, path, next.stdout.String(), ours, settingsOf(t, other), "port")
+		if got := do(t, other, "ACL", "GETUSER", "app"); got != user {
+			t.Errorf("users %s, want %s", got, user)
 		}
 	}
 }

@@ -86,8 +86,16 @@ func TestConsoleSaysWhatIsWrong(t *testing.T) {
 
 	// A node that only stands still keeps its figures, and they say their age.
 	p.eval(`(location.hash = "cluster")`)
-	b.signal(syscall.SIGSTOP)
-	defer b.signal(syscall.SIGCONT)
+	paused := b
+	if strings.Contains(p.eval(`document.querySelector("#via").innerText`), "Live from "+b.name) {
+		paused = victim
+	}
+	// The console's node collects stats only while someone watches, so wait until it has some of the paused node.
+	p.eval(`import("/state.js").then(s => s.view.subscribe(v => v.nodes.filter(n => n.age >= 0).forEach(n =>
+		document.head.append(Object.assign(document.createElement("seen"), {innerText: n.name})))))`)
+	p.shows("seen", paused.name)
+	paused.signal(syscall.SIGSTOP)
+	defer paused.signal(syscall.SIGCONT)
 	p.shows(".nd h3", "figures from then")
 }
 

@@ -165,6 +165,7 @@ func TestPowerLoss(t *testing.T) {
 			t.Parallel()
 			const keys = 1000
 			c, h := keptTwice(t, nodes, keys, "--log-level", "debug"), &chain{t: t}
+			c.losesData = true
 			if *blackouts > 1 { // with checkpoints, and copies that are written anew
 				c.nodes[0].order("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}

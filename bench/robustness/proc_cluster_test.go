@@ -44,6 +44,8 @@ type cluster struct {
 	place func(n *node) // gives a node its addresses, before it is started first
 	nodes []*node
 	join  []string // gossip addresses of the nodes that found the cluster
+	// losesData is set by tests that exceed the guarantees on purpose. In any other test, a report of lost data fails it.
+	losesData bool
 }
 
 // node is one node of a cluster, and the process that it is now.
@@ -384,7 +386,11 @@ func (c *cluster) end() {
 			}
 		}
 		n.kill()
-		if out := n.stderr.String(); strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") || strings.Contains(out, "fatal error") {
+		out := n.stderr.String()
+		if c.losesData {
+			out = strings.ReplaceAll(out, `level=ERROR msg="data was lost"`, "")
+		}
+		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") || strings.Contains(out, "fatal error") {
 			c.t.Errorf("%s wrote what it must not", n.name)
 		}
 		if c.t.Failed() {

@@ -47,7 +47,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
 	out.await(t, "secrets differ")
 	out.await(t, otherFile)
-	stranger, out := startProcess(t, other, node+"--port 0 --dir d")
+	stranger, out := startProcess(t, other, "%s--port 0 --dir d", node)
 	out.await(t, "the first node")
 	_ = stranger.Process.Kill()
 
