@@ -177,19 +177,20 @@ func TestRefusals(t *testing.T) {
 // TestLargeUpdate: many entries go in pieces, none of which has a commit that the
 // entries so far do not reach.
 func TestLargeUpdate(t *testing.T) {
+	const segment = 16 << 20 // All entries must fit into the segment that the test truncates.
 	fs := disk.NewMemory()
-	l := open(t, fs, 0)
+	l := open(t, fs, segment)
 	var es []Entry
 	for i := range 12 {
 		es = append(es, Entry{Index: uint64(i + 1), Term: 1, Data: bytes.Repeat([]byte{byte(i)}, 1<<20)})
 	}
 	save(t, l, 1, Update{Entries: es, HardState: HardState{1, 1, 12}, Sync: true})
-	want(t, load(t, open(t, fs.Crash(3), 0), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
+	want(t, load(t, open(t, fs.Crash(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
 
 	whole, _ := fs.ReadFile(segmentName(1))
 	for _, size := range []int{len(whole) - 1, len(whole) / 2, len(whole)/3 + 100} {
 		fs.Write(segmentName(1), whole[:size])
-		s := load(t, open(t, fs, 0), 1)
+		s := load(t, open(t, fs, segment), 1)
 		if n := len(s.Entries); n == 0 || n == 12 || s.Commit > uint64(n) {
 			t.Fatalf("cut at %d of %d: %d entries, commit %d", size, len(whole), n, s.Commit)
 		}
