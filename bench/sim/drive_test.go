@@ -27,13 +27,19 @@ var driveKinds = []worldKind{
 // count returns how many seeds of a kind are run. Those with checkpoints, and memberKinds, take longer, so there are fewer unless more are asked for.
 func (k *worldKind) count() int {
 	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
-	if *seeds == few && k.name == "three behind" { // Only one in twelve of these worlds meets LateHolders.
-		return few / 2
-	}
 	if *seeds == few && (members || k.make(0).Faults.Disk != nil) {
 		return few / 4
 	}
 	return *seeds
+}
+
+// firstSeed returns the first seed of a kind. Only one in twelve worlds of "three behind" meets LateHolders, and none
+// of the first 25 does, so its default sample starts later.
+func (k *worldKind) firstSeed() uint64 {
+	if *first == 1 && *seeds == few && k.name == "three behind" {
+		return 101
+	}
+	return *first
 }
 
 func driven(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {

@@ -148,7 +148,7 @@ func TestSeeds(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			var all Stats
 			for i := range k.count() {
-				all.add(run(t, k.options(t, *first+uint64(i))))
+				all.add(run(t, k.options(t, k.firstSeed()+uint64(i))))
 				if t.Failed() && !*goOn {
 					return
 				}
