@@ -87,14 +87,20 @@ func addHistograms(all map[string]*session.Histogram, answer []byte) {
 }
 
 // namedCommands returns the commands with these names, and the subcommands of each; all, if there are no names.
+// Each command is listed once, so the result is never longer than the table.
 func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) {
 	if len(names) == 0 {
 		return append(list, table.All()...)
 	}
+	seen := make([]bool, table.Len())
 	for _, name := range names {
-		for _, info := range table.All() {
-			if full := strings.ToLower(string(name)); info.FullName == full || strings.HasPrefix(info.FullName, full+"|") {
-				list = append(list, info)
+		named := table.Named(name)
+		if named == nil || seen[named.ID] {
+			continue
+		}
+		for _, info := range append([]*command.Info{named}, named.Subs()...) {
+			if !seen[info.ID] {
+				seen[info.ID], list = true, append(list, info)
 			}
 		}
 	}

@@ -56,6 +56,7 @@ func TestLatencyHistogram(t *testing.T) {
 	c.do("CLIENT GETNAME")
 	c.expect("BLPOP l 0.6", "nil")
 	c.match("LATENCY HISTOGRAM nothing client|id SET", `^\["client\|id" \["calls" :1 "histogram_usec" \[:\d+ :1\]\] "set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
+	c.match("LATENCY HISTOGRAM set SET set", `^\["set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
 	c.match("LATENCY HISTOGRAM client", `^\["client\|getname" .* "client\|id" .*\]$`)
 	c.match("LATENCY HISTOGRAM blpop", `^\["blpop" \["calls" :1 "histogram_usec" \[:\d{1,5} :1\]\]\]$`)
 	c.match("INFO latencystats", `latency_percentiles_usec_blpop:p50=\d{1,5}\.\d{3},p99=\d{1,5}\.\d{3},p99\.9=\d{1,5}\.\d{3}\\r`)
