@@ -8,21 +8,45 @@ import (
 	"github.com/troupedb/troupe/gateway/wire"
 )
 
+// maxRunText is the size at which the text of a reply is cut off. Indentation can make it far larger than the reply.
+const maxRunText = 8 << 20
+
+const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
+
 // asCli writes a reply as redis-cli shows it to a person.
-func asCli(v wire.Value, indent string) string {
+func asCli(v wire.Value) string {
+	var b strings.Builder
+	if writeCli(&b, &v, ""); b.Len() > maxRunText {
+		return b.String()[:maxRunText] + truncatedNote
+	}
+	return b.String()
+}
+
+// writeCli appends v to b, and stops once b is longer than maxRunText.
+func writeCli(b *strings.Builder, v *wire.Value, indent string) {
+	if v.Nil || len(v.Elems) == 0 {
+		b.WriteString(scalarText(v))
+		return
+	}
+	width := len(strconv.Itoa(len(v.Elems)))
+	deeper := indent + strings.Repeat(" ", width+2)
+	for i := 0; i < len(v.Elems) && b.Len() <= maxRunText; i++ {
+		if i > 0 {
+			b.WriteByte('\n')
+			b.WriteString(indent)
+		}
+		fmt.Fprintf(b, "%*d) ", width, i+1)
+		writeCli(b, &v.Elems[i], deeper)
+	}
+}
+
+// scalarText formats a value that has no elements.
+func scalarText(v *wire.Value) string {
 	switch {
 	case v.Nil || v.Kind == wire.Null:
 		return "(nil)"
-	case v.IsAggregate() && len(v.Elems) == 0:
-		return "(empty array)"
 	case v.IsAggregate():
-		width := len(strconv.Itoa(len(v.Elems)))
-		deeper := indent + strings.Repeat(" ", width+2)
-		lines := make([]string, len(v.Elems))
-		for i := range v.Elems {
-			lines[i] = fmt.Sprintf("%*d) %s", width, i+1, asCli(v.Elems[i], deeper))
-		}
-		return strings.Join(lines, "\n"+indent)
+		return "(empty array)"
 	case v.Kind == wire.Error || v.Kind == wire.BlobError:
 		return "(error) " + string(v.Text)
 	case v.Kind == wire.Int:

@@ -68,13 +68,13 @@ type Console struct {
 	watcher *watcher
 	cancel  context.CancelFunc
 	guard   guard
-	runs    chan struct{} // has an element for each command that is running
+	runs    *runSlots
 }
 
 // Start serves the page until Stop. Its port is taken when Start returns.
 func Start(cfg Config) (*Console, error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: make(chan struct{}, maxRuns)}
+	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: newRunSlots()}
 	go c.watcher.run(ctx)
 	if cfg.Port == 0 {
 		return c, nil

@@ -50,12 +50,13 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this is no command", http.StatusBadRequest)
 		return
 	}
-	select {
-	case c.runs <- struct{}{}:
-		defer func() { <-c.runs }()
-	case <-r.Context().Done():
+	release, err := c.runs.acquire(r.Context(), o.user.Name)
+	if err != nil {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(failed("Not done: " + err.Error())) // the client may have gone
 		return
 	}
+	defer release()
 	out := c.carryOut(&o)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeWait)) // the command may have taken longer
 	if o.change != "" && !out.Failed {
@@ -159,7 +160,7 @@ func (c *Console) ask(o *order, args [][]byte) outcome {
 		return failed("No answer: " + err.Error())
 	}
 	hideInReply(o.user, c.cfg.Server.Table, args, &v)
-	return outcome{Text: asCli(v, ""), Value: plain(v), Failed: v.Kind == wire.Error || v.Kind == wire.BlobError}
+	return outcome{Text: asCli(v), Value: plain(v), Failed: v.Kind == wire.Error || v.Kind == wire.BlobError}
 }
 
 func greeting(db int) [][]string {
