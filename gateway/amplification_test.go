@@ -121,3 +121,22 @@ func TestConsumerNamesAreLimited(t *testing.T) {
 		wantError(t, c, stream.ErrLongName, args...)
 	}
 }
+
+func TestRepeatedPendingReadsAreLimited(t *testing.T) {
+	t.Parallel()
+	_, clients := troupe(t, 2, 4, false)
+	read := func(n int, id string) []any {
+		return repeated(repeated([]any{"XREADGROUP", "GROUP", "g", "c", "STREAMS"}, n, "t"), n, id)
+	}
+	resultOf(t, clients[0], "EVAL", "for i = 1, 300 do redis.call('XADD', KEYS[1], i, 'f', 'v') end return 1", 1, "t")
+	resultOf(t, clients[0], "XGROUP", "CREATE", "t", "g", "0")
+	resultOf(t, clients[0], read(300, ">")...)
+	for _, c := range clients {
+		wantError(t, c, reply.ErrTooLarge, read(300, "0")...)
+	}
+	expect(t, clients[0], "1", "EVAL", "return redis.call('XPENDING', KEYS[1], 'g', '-', '+', 1)[1][4]", 1, "t")
+	for _, c := range clients {
+		expect(t, c, "300", "EVAL",
+			"return #redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', KEYS[1], KEYS[1], 0, 0)[2][2]", 1, "t")
+	}
+}

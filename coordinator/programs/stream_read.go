@@ -2,6 +2,7 @@ package programs
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -197,12 +198,18 @@ func (r *streamRead) now(t *saga.Tx) bool {
 		return r.one(t, name)
 	}
 	steps := make([]saga.Step, 0, len(r.keys))
+	rereads := r.rereads()
+	share := int64(maxRereadEntries / max(len(rereads), 1))
 	for i, key := range r.keys {
 		if string(r.ids[i]) == newest {
 			steps = append(steps, saga.Step{Cmd: t.Find("~xcheck"), Args: [][]byte{nil, key}, Key: 1})
 			continue
 		}
-		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], r.count), Key: 1})
+		count := r.count
+		if rereads[i] && (count == 0 || count > share) {
+			count = share + 1 // one more entry reveals that the share is exceeded
+		}
+		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], count), Key: 1})
 	}
 	answers := reply.Writer{Proto: t.Out.Proto}
 	t.DoIn(&answers, steps)
@@ -213,6 +220,9 @@ func (r *streamRead) now(t *saga.Tx) bool {
 		case len(answer) == 0 || string(r.ids[i]) == newest && answer[0] != '-':
 			steps[i].Reply = nil
 		case answer[0] != '-':
+			if rereads[i] && arrayLen(answer) > share {
+				t.Require(math.MaxInt) // undoes the deliveries
+			}
 			some++
 		case t.Call.Waited && r.group == nil: // it waits on for the others
 			steps[i].Reply = nil
@@ -233,6 +243,37 @@ func (r *streamRead) now(t *saga.Tx) bool {
 		}
 	}
 	return true
+}
+
+// maxRereadEntries is how many pending entries one XREADGROUP may deliver for keys that it repeats. The repetitions get
+// equal shares. The reply limit alone would admit millions of deliveries, and each of them is a journaled write.
+const maxRereadEntries = 1 << 16
+
+// rereads returns the positions of the keys whose pending entries are also read at an earlier position.
+func (r *streamRead) rereads() map[int]bool {
+	if r.group == nil {
+		return nil
+	}
+	var positions map[int]bool
+	seen := map[string]bool{}
+	for i, key := range r.keys {
+		switch {
+		case string(r.ids[i]) == stream.NewEntries: // a new entry is delivered only once
+		case !seen[string(key)]:
+			seen[string(key)] = true
+		case positions == nil:
+			positions = map[int]bool{i: true}
+		default:
+			positions[i] = true
+		}
+	}
+	return positions
+}
+
+// arrayLen returns the number of elements of an encoded array.
+func arrayLen(array []byte) int64 {
+	n, _ := num.ParseInt(array[1:bytes.IndexByte(array, '\r')])
+	return n
 }
 
 // one is now for a single stream, whose entries go to the client's output at once.
