@@ -107,7 +107,8 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
 	answers(t, remote{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
-		`"slots_port":%d,"gossip_port":%d,"actor_port":%d,"stream_port":%d`, port+1200, port+1567, port+2230, port+2350))
+		`"slots_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"stream_port":%d`,
+		port+1200, port+2742, port+1567, port+2230, port+2350))
 
 	taken := clientPortWithFreeDefaults(t)
 	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", taken+1200))
