@@ -155,7 +155,7 @@ func (m *importing) fromServer(source string, confirm func() error) error {
 	if err != nil {
 		return err
 	}
-	s, what := &st.Source, "Redis "+st.Source.Version
+	s, what := &st.Source, st.Source.Product+" "+st.Source.Version
 	if len(s.Masters) > 1 {
 		what = fmt.Sprintf("a cluster of %s with %d masters", what, len(s.Masters))
 	}
@@ -184,6 +184,7 @@ func (m *importing) fromServer(source string, confirm func() error) error {
 		return importSentence(st)
 	})
 	if st.Phase == importer.Failed && st.Unchanged {
+		m.saySkipped(&st)
 		if _, stuck := m.ask("STOP"); stuck == nil {
 			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it accepts writes",
 				st.Source.Address, st.Problem)
@@ -197,10 +198,13 @@ func (m *importing) fromServer(source string, confirm func() error) error {
 	return err
 }
 
-// saySkipped names the data of the source that is not imported, if there is any.
+// saySkipped names the data of the source that is not imported or may not work, if there is any.
 func (m *importing) saySkipped(st *importer.Status) {
 	if st.Skipped != "" {
 		m.say("%s", st.Skipped)
+	}
+	if st.Warning != "" {
+		m.say("%s", st.Warning)
 	}
 }
 

@@ -1,14 +1,17 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,24 +24,29 @@ const uploadChunk = 256 << 10
 
 // fromFiles replaces the cluster's keys by those of files. confirm is asked once these are known to be there.
 func (m *importing) fromFiles(paths []string, confirm func() error) error {
-	paths, err := withManifest(paths)
+	files, err := listFiles(paths)
 	if err != nil {
 		return err
 	}
-	var files []io.Reader
+	var contents []io.Reader
 	size := int64(0)
-	for _, path := range paths {
-		f, n, err := openRedisFile(path)
+	for i, file := range files {
+		f, n, err := openRedisFile(file)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		files, size = append(files, f), size+n
+		files[i].Size = n
+		contents, size = append(contents, io.LimitReader(f, n)), size+n // The AOF of a running server grows.
+	}
+	list, err := json.Marshal(files)
+	if err != nil {
+		return err
 	}
 	if err := confirm(); err != nil {
 		return err
 	}
-	st, err := m.upload(io.MultiReader(files...), size)
+	st, err := m.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
 	if err != nil {
 		return err
 	}
@@ -77,7 +85,8 @@ func (m *importing) upload(in io.Reader, size int64) (st importer.Status, err er
 }
 
 // openRedisFile opens an RDB file or an AOF, and returns its size.
-func openRedisFile(path string) (f *os.File, size int64, err error) {
+func openRedisFile(file importer.File) (f *os.File, size int64, err error) {
+	path := file.Name
 	if f, err = os.Open(path); err != nil {
 		return nil, 0, fmt.Errorf("%w: a source is a file, or is written redis://HOST:PORT", err)
 	}
@@ -87,6 +96,9 @@ func openRedisFile(path string) (f *os.File, size int64, err error) {
 	if err == nil && (!about.Mode().IsRegular() || n > 0 && !importer.IsRDB(head) && head[0] != '*' && head[0] != '#') {
 		err = fmt.Errorf("%s is neither an RDB file nor an AOF", path)
 	}
+	if err == nil && about.Size() == 0 && !file.MayBeEmpty {
+		err = fmt.Errorf("%s is empty, so it is neither an RDB file nor an AOF", path)
+	}
 	if err != nil {
 		f.Close()
 		return nil, 0, err
@@ -94,8 +106,8 @@ func openRedisFile(path string) (f *os.File, size int64, err error) {
 	return f, about.Size(), nil
 }
 
-// withManifest returns the files of an AOF in their order if paths is its folder or its manifest, else paths.
-func withManifest(paths []string) ([]string, error) {
+// listFiles returns the files of an AOF in their order if paths is its directory or its manifest, and otherwise paths.
+func listFiles(paths []string) (files []importer.File, err error) {
 	manifest := paths[0]
 	if entries, err := os.ReadDir(manifest); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
@@ -105,14 +117,27 @@ func withManifest(paths []string) ([]string, error) {
 		manifest = filepath.Join(manifest, entries[0].Name())
 	}
 	if len(paths) > 1 || filepath.Ext(manifest) != ".manifest" {
-		return paths, nil
+		for _, path := range paths {
+			files = append(files, importer.File{Name: path})
+		}
+		return files, nil
 	}
 	text, err := os.ReadFile(manifest)
 	if err != nil {
 		return nil, err
 	}
-	byType := map[string][]string{}
-	for line := range strings.Lines(string(text)) {
+	if files, err = parseManifest(string(text), filepath.Dir(manifest)); err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w", manifest, err)
+	}
+	return files, nil
+}
+
+// parseManifest returns the base file and the incremental files that the manifest of an AOF in dir lists.
+func parseManifest(text, dir string) ([]importer.File, error) {
+	var base, increments []importer.File
+	var lastSeq int
+	seen := map[string]bool{}
+	for line := range strings.Lines(text) {
 		if line[0] == '#' {
 			continue
 		}
@@ -121,10 +146,34 @@ func withManifest(paths []string) ([]string, error) {
 		for i := 0; i+1 < len(all); i += 2 {
 			fields[all[i]] = all[i+1]
 		}
-		if !ok || !filepath.IsLocal(fields["file"]) || !slices.Contains([]string{"b", "i", "h"}, fields["type"]) {
-			return nil, fmt.Errorf("%s is damaged: %q names no file", manifest, line)
+		name, kind := fields["file"], fields["type"]
+		seq, err := strconv.Atoi(fields["seq"])
+		file := importer.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
+		switch {
+		case !ok || len(all)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
+			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)
+		case kind == "h": // A rewrite has replaced this file.
+			continue
+		case seen[name]:
+			return nil, fmt.Errorf("it lists %s twice", name)
+		case kind == "b" && len(base) > 0:
+			return nil, errors.New("it lists two base files")
+		case kind == "b":
+			base = append(base, file)
+		case kind != "i":
+			return nil, fmt.Errorf("the line %q has an unknown type", line)
+		case len(increments) > 0 && seq != lastSeq+1:
+			return nil, fmt.Errorf("incremental file %d follows file %d", seq, lastSeq)
+		default:
+			increments, lastSeq = append(increments, file), seq
 		}
-		byType[fields["type"]] = append(byType[fields["type"]], filepath.Join(filepath.Dir(manifest), fields["file"]))
+		seen[name] = true
 	}
-	return append(byType["b"], byType["i"]...), nil // the base and its increments; h is history
+	switch {
+	case len(seen) == 0:
+		return nil, errors.New("it lists no files")
+	case len(base) == 0 && lastSeq != len(increments):
+		return nil, errors.New("it lists no base file, and its incremental files do not start at 1")
+	}
+	return append(base, increments...), nil
 }

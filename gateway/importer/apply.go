@@ -15,7 +15,9 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -25,6 +27,8 @@ type applier struct {
 	conn    net.Conn
 	replies *bufio.Reader
 	forget  func() bool
+	// missingDB is the database that the source has selected if Troupe does not have it, and otherwise 0.
+	missingDB int64
 }
 
 // newApplier opens a session, which CLIENT LIST shows with this address. Commands that were sent run to their end when the job
@@ -34,7 +38,8 @@ func newApplier(j *job, addr string) (*applier, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &applier{j, c, bufio.NewReader(c), context.AfterFunc(j.Importer.ctx, func() { c.Close() })}, nil
+	forget := context.AfterFunc(j.Importer.ctx, func() { c.Close() })
+	return &applier{job: j, conn: c, replies: bufio.NewReader(c), forget: forget}, nil
 }
 
 func (a *applier) close() {
@@ -45,6 +50,16 @@ func (a *applier) close() {
 // do carries out one command.
 func (a *applier) do(name string, args ...[]byte) error {
 	return a.run(feed.AppendCommand(nil, name, args...), 1, false)
+}
+
+// selectDB selects the database in which the source's next commands run.
+func (a *applier) selectDB(db int64) error {
+	if db >= keyspace.Databases {
+		a.missingDB = db
+		return nil
+	}
+	a.missingDB = 0
+	return a.do("SELECT", num.AppendInt(nil, db))
 }
 
 // apply carries out a part of a batch. If that has transactions it is one as a whole: a session runs one transaction at a time,
@@ -61,6 +76,9 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	var failed fatal
 	var why reply.Error
 	if errors.As(err, &failed) && errors.As(failed.error, &why) && isGenericError(why) {
+		if strings.Contains(string(why), "DB index is out of range") { // MOVE, COPY or SWAPDB
+			return fatal{fmt.Errorf("%w: %s", err, databaseAdvice)}
+		}
 		return fatal{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
 	}
 	return err

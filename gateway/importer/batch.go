@@ -7,8 +7,10 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 const (
@@ -30,6 +32,7 @@ type batch struct {
 type boundary struct {
 	text         int   // bytes of its text
 	commands     int   // how many these are
+	writes       int   // how many of them are not SELECT
 	transactions int   // that have ended
 	offset       int64 // bytes of the stream, with commands that were left out
 }
@@ -42,10 +45,12 @@ type batches struct {
 	wants func(name []byte) (bool, error)
 	// observe, if not nil, is called with each command.
 	observe func(args [][]byte)
-	parser  resp.Parser
-	buffer  []byte
-	parsed  int // how much of it
-	batch   batch
+	// missingDB points to applier.missingDB, which is updated at each boundary.
+	missingDB *int64
+	parser    resp.Parser
+	buffer    []byte
+	parsed    int // how much of it
+	batch     batch
 }
 
 // next waits for the next batch, which is valid until the next call. With an error the batch has what was whole before that.
@@ -55,6 +60,7 @@ func (r *batches) next() (*batch, error) {
 	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > keptBytes {
 		b.text = nil
 	}
+	missingDB := *r.missingDB
 	for {
 		rest := r.buffer[r.parsed:]
 		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // that is an annotation in an AOF
@@ -92,16 +98,38 @@ func (r *batches) next() (*batch, error) {
 			open = true
 		case engine.IsWord(args[0], "EXEC"):
 			open, at.transactions = false, at.transactions+1
-		case wanted:
+		case !wanted:
+		case engine.IsWord(args[0], "SELECT") && len(args) == 2:
+			if missingDB, _ = num.ParseInt(args[1]); missingDB < keyspace.Databases {
+				missingDB, b.text = 0, append(b.text, text...)
+				at.text, at.commands = len(b.text), at.commands+1
+			}
+		case missingDB != 0 && engine.IsWord(args[0], "FLUSHDB"): // It is empty, or the import would have ended.
+		case missingDB != 0 && !ignoresSelectedDB(args[0]):
+			return b, fatal{fmt.Errorf("the source has written to database %d with %.40q: %s",
+				missingDB, args[0], databaseAdvice)}
+		default:
+			at.writes++
 			b.text = append(b.text, text...)
 			at.text, at.commands = len(b.text), at.commands+1
 		}
 		if !open {
+			*r.missingDB = missingDB
 			if b.ends = append(b.ends, at); len(b.text) >= readBytes {
 				return b, nil
 			}
 		}
 	}
+}
+
+// databaseAdvice explains why a write to a database beyond the last one ends an import.
+var databaseAdvice = fmt.Sprintf("Troupe has only the databases 0 to %d, so move those keys and import again",
+	keyspace.Databases-1)
+
+// ignoresSelectedDB reports whether a replicated command has the same effect in every database.
+func ignoresSelectedDB(name []byte) bool {
+	return slices.ContainsFunc([]string{"PUBLISH", "SPUBLISH", "FUNCTION", "SCRIPT", "FLUSHALL", "SWAPDB"},
+		func(word string) bool { return engine.IsWord(name, word) })
 }
 
 // read reads more input. open tells that a transaction has begun.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,18 @@ const loadPoll = 250 * time.Millisecond
 
 var errSilentClient = errors.New("the client that was sending files has gone")
 
-// upload is what a client sends: any number of RDB files, and then the commands of AOF files.
+// maxFileList is how many bytes the list of files at the start of an upload may have.
+const maxFileList = 1 << 20
+
+// File describes one file of an upload.
+type File struct {
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+	// MayBeEmpty is set for a part of a multi-part AOF, which has no commands if nothing was written in its time.
+	MayBeEmpty bool `json:"may_be_empty,omitempty"`
+}
+
+// upload is what a client sends: one line with a JSON array of File, and then the contents of those files.
 type upload struct {
 	ctx     context.Context
 	chunks  chan []byte // an empty one is the end
@@ -135,7 +147,52 @@ func IsRDB(head []byte) bool {
 func readUpload(
 	to *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
 ) error {
-	in := bufio.NewReader(upload)
+	in := bufio.NewReaderSize(upload, maxFileList)
+	list, err := in.ReadSlice('\n')
+	var files []File
+	if err == nil {
+		err = json.Unmarshal(list, &files)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the list of files: %w", err)
+	}
+	r := uploadReader{to: to, readRDB: readRDB, apply: apply}
+	for i, f := range files {
+		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
+		err := r.readFile(content, i == len(files)-1)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", f.Name, err)
+		case content.N != 0:
+			return fmt.Errorf("%s became shorter while it was read", f.Name)
+		case r.snapshots+r.writes == before && !f.MayBeEmpty:
+			return fmt.Errorf("%s is neither an RDB file nor an AOF with a complete write", f.Name)
+		}
+	}
+	if r.snapshots+r.writes == 0 {
+		return errors.New("the files contain neither a snapshot nor a complete write")
+	}
+	if _, err := in.ReadByte(); err != io.EOF {
+		return cmp.Or(err, errors.New("the upload is longer than its files"))
+	}
+	return nil
+}
+
+// uploadReader reads the files of an upload, each on its own, so that no file can complete a command of another.
+type uploadReader struct {
+	to      *applier
+	readRDB func(io.Reader) (*rdb.Summary, error)
+	apply   func(*batch) error
+
+	snapshots, writes int // how many have been read so far
+}
+
+// readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
+func (r *uploadReader) readFile(file io.Reader, last bool) error {
+	if err := r.to.selectDB(0); err != nil {
+		return err
+	}
+	in := bufio.NewReader(file)
 	for {
 		head, err := in.Peek(len("VALKEY"))
 		if err != nil && err != io.EOF {
@@ -144,25 +201,35 @@ func readUpload(
 		if !IsRDB(head) {
 			break
 		}
-		sum, err := readRDB(in)
+		if r.writes > 0 {
+			return errors.New("a snapshot cannot follow the commands of an AOF")
+		}
+		sum, err := r.readRDB(in)
 		if err != nil {
 			return err
 		}
+		r.snapshots++
 		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
 	}
-	for r := (&batches{in: in, wants: to.admits}); ; {
-		b, err := r.next()
+	for commands := (&batches{in: in, wants: r.to.admits, missingDB: &r.to.missingDB}); ; {
+		b, err := commands.next()
 		if len(b.ends) > 0 {
-			err = cmp.Or(apply(b), err)
+			r.writes += b.ends[len(b.ends)-1].writes
+			err = cmp.Or(r.apply(b), err)
 		}
 		switch {
-		case err == io.ErrUnexpectedEOF && to.job.Server.Config.Value("aof-load-truncated") == "yes":
-			to.job.note(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
-			return nil
+		case err == nil:
 		case err == io.EOF:
 			return nil
-		case err != nil:
+		case err != io.ErrUnexpectedEOF:
 			return err
+		case !last:
+			return errors.New("the file ends within a command or a transaction, and it is not the last file")
+		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
+			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
+		default:
+			r.to.job.note(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
+			return nil
 		}
 	}
 }

@@ -135,6 +135,9 @@ func (l *link) resume(why error) (*server, error) {
 			l.job.note(func(s *Status) { s.Resumes++ })
 			return s, nil
 		}
+		if errors.As(err, &fatal{}) {
+			return nil, err
+		}
 		l.job.note(func(s *Status) { s.Problem = err.Error() })
 		if err := sleep(l.ctx, pause); err != nil {
 			return nil, err
@@ -153,10 +156,11 @@ func (l *link) follow(s *server, in io.Reader) error {
 		return err
 	}
 	asked := false
-	r := &batches{in: in, observe: l.job.topology.observe, wants: func(name []byte) (bool, error) {
+	wants := func(name []byte) (bool, error) {
 		asked = asked || engine.IsWord(name, "REPLCONF")
 		return l.wants(name)
-	}}
+	}
+	r := &batches{in: in, observe: l.job.topology.observe, wants: wants, missingDB: &l.to.missingDB}
 	for {
 		b, err := r.next()
 		if err := cmp.Or(l.apply(b), err); err != nil {

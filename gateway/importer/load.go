@@ -52,7 +52,7 @@ func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.
 	}
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
-		err = to.do("SELECT", num.AppendInt(nil, int64(max(db, 0))))
+		err = to.selectDB(int64(max(db, 0)))
 	}
 	return sum, fatalIfMalformed(err)
 }

@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // valkeyVersion is the newest Valkey whose snapshots can be read. Without it Valkey writes an old format, and closes the
@@ -18,6 +21,10 @@ const valkeyVersion = "9.1.0"
 
 // fromScratch is the position of a replica that has nothing.
 var fromScratch = position{"?", -2}
+
+// noReplication matches the errors of a server that does not know PSYNC or forbids it. Other errors, such as LOADING,
+// NOMASTERLINK or a failed background save, are temporary.
+var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not (supported|allowed)|disabled)`)
 
 // psync connects to a master as a replica that has its stream up to a position. If the master cannot go on from there, full is
 // true, and a snapshot comes that is exact at the returned position.
@@ -32,6 +39,11 @@ func (o *origin) psync(ctx context.Context, addr string, has position) (s *serve
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
 	s.timeout = o.srv.Limits.Load().Timeout
 	text, err := s.do("PSYNC", has.id, strconv.FormatInt(has.offset+1, 10))
+	if why := reply.Error(""); errors.As(err, &why) && noReplication.MatchString(string(why)) {
+		s.close()
+		return nil, at, false, fatal{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF: "+
+			"allow them at the source, or import its RDB file", err)}
+	}
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && has != fromScratch {
 		return s, position{cmp.Or(strings.TrimSpace(id), has.id), has.offset}, false, nil
 	}

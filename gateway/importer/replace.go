@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +32,12 @@ type staged struct {
 	keys    int
 	memory  int64    // a low estimate of the bytes that this node's shards will take
 	modules []string // whose data outside of keys is left out
+	// valkeyOnly names the function libraries that seem to use Valkey's global "server".
+	valkeyOnly []string
 }
+
+// serverGlobal matches a use of the global "server" in a function library, and captures the library's name.
+var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
 
 func newStaged(j *job) (*staged, error) {
 	file, err := dump.TempFile(j.Server.Config.Value("dir"))
@@ -61,6 +67,11 @@ func (s *staged) verify(in io.Reader) (*rdb.Summary, error) {
 	}
 	s.keys += sum.Keys
 	s.modules = append(s.modules, sum.SkippedModules...)
+	for _, code := range sum.Libraries {
+		if m := serverGlobal.FindStringSubmatch(code); m != nil {
+			s.valkeyOnly = append(s.valkeyOnly, m[1])
+		}
+	}
 	for i, bytes := range sum.Memory {
 		if srv.Env.Shards[i].Owner() == 0 {
 			s.memory += bytes
@@ -115,6 +126,13 @@ func (j *job) admit(parts []*staged) error {
 			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " + names + "."
 		})
 	}
+	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
+		j.Log.Warn("function libraries seem to use the global \"server\", which Troupe lacks", "libraries", names)
+		j.note(func(s *Status) {
+			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe lacks; " +
+				"write `redis.` instead: " + names + "."
+		})
+	}
 	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
 	return nil
 }
@@ -124,7 +142,8 @@ func (j *job) emptyAndFill(ctx context.Context, fill func() error) error {
 		return err
 	}
 	j.note(func(s *Status) {
-		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped}
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes,
+			Skipped: s.Skipped, Warning: s.Warning}
 	})
 	if err := j.empty(nil); err != nil {
 		return err

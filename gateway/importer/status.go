@@ -36,6 +36,8 @@ type Status struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Skipped names data of the source that is not imported.
 	Skipped string `json:"skipped,omitempty"`
+	// Warning names imported function libraries that may not work here.
+	Warning string `json:"warning,omitempty"`
 	// PauseMillis is for how long neither side took writes at the switch.
 	PauseMillis float64 `json:"pause_ms,omitempty"`
 	// Note is what a person should know about an import that is done.
@@ -45,6 +47,7 @@ type Status struct {
 // Source is what a source says of itself.
 type Source struct {
 	Address string   `json:"address"`
+	Product string   `json:"product"` // Redis, Valkey or Troupe
 	Version string   `json:"version"`
 	Masters []string `json:"masters"`
 	Keys    int64    `json:"keys"`

@@ -40,7 +40,17 @@ func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
 	if err != nil && !refused(err) { // a user that is made for replicas may not be allowed to ask
 		return nil, err
 	}
-	v := &survey{Source: Source{Address: o.url.Host, Version: about["redis_version"]}, troupe: about["troupe_version"] != ""}
+	v := &survey{Source: Source{Address: o.url.Host}, troupe: about["troupe_version"] != ""}
+	switch {
+	case v.troupe:
+		v.Product, v.Version = "Troupe", about["troupe_version"]
+	case about["redis_mode"] == "sentinel" || about["server_mode"] == "sentinel":
+		return nil, sentinelError(s.addr, about)
+	case about["valkey_version"] != "": // Its redis_version is always 7.2.4.
+		v.Product, v.Version = "Valkey", about["valkey_version"]
+	default:
+		v.Product, v.Version = "Redis", about["redis_version"]
+	}
 	if about["cluster_enabled"] != "1" || v.troupe {
 		v.Masters, v.replicas = []string{s.addr}, listedReplicas(about)
 		v.add(about, o.srv.Table)
@@ -60,6 +70,21 @@ func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
 		v.add(about, o.srv.Table)
 	}
 	return v, nil
+}
+
+// sentinelError refuses a Sentinel as a source, and names the masters that its reply to INFO lists.
+func sentinelError(addr string, about map[string]string) error {
+	var masters []string
+	for i := 0; about["master"+strconv.Itoa(i)] != ""; i++ {
+		master := map[string]string{}
+		for field := range strings.SplitSeq(about["master"+strconv.Itoa(i)], ",") {
+			name, value, _ := strings.Cut(field, "=")
+			master[name] = value
+		}
+		masters = append(masters, fmt.Sprintf("%s at redis://%s", master["name"], nodeAddress(master["address"])))
+	}
+	return fatal{fmt.Errorf("%s is a Sentinel, which has no data: import from a master instead. It monitors %s",
+		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
 }
 
 // add adds what INFO says of a master.

@@ -1,0 +1,121 @@
+package robustness
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/importer"
+	"github.com/troupedb/troupe/gateway/wire"
+)
+
+// aofText encodes commands that are separated by "|".
+func aofText(lines string) string {
+	var text []byte
+	for line := range strings.SplitSeq(lines, "|") {
+		text = append(text, wire.Command(bytes.Fields([]byte(line))...)...)
+	}
+	return string(text)
+}
+
+func TestImportRefusesDamagedFiles(t *testing.T) {
+	t.Parallel()
+	node, unchanged := startNodeWithData(t)
+	dir, set := t.TempDir(), aofText("SET a 1")
+	write := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	// The value of this command is long enough to swallow the files that follow it.
+	cut := write("cut", set+aofText("SET k " + strings.Repeat("v", 5000))[:100])
+	whole, empty := write("whole", set), write("empty.rdb", "")
+	write("base", aofText("SELECT 3|SET b 1"))
+	write("open", aofText("MULTI|SET a 1"))
+	write("garbage", set+"garbage")
+	write("none", "")
+	const base = "file base seq 1 type b\n"
+	for _, c := range [][2]string{
+		{"file cut seq 1 type b\nfile whole seq 1 type i\n", "not the last file"},
+		{"file cut seq 1 type b\nfile none seq 1 type i\n", "not the last file"},
+		{base + "file open seq 1 type i\nfile whole seq 2 type i\n", "not the last file"},
+		{base + "file garbage seq 1 type i\n", "where a command belongs"},
+		{base + "file missing seq 1 type i\nfile whole seq 2 type i\n", "no such file"},
+		{base + "file none seq 1 type i\nfile whole seq 3 type i\n", "file 3 follows file 1"},
+		{base + "file whole seq 2 type b\n", "two base files"},
+		{base + "file base seq 1 type i\n", "twice"},
+		{base + "file whole seq 1 type i", "incomplete"},
+		{"file whole seq 2 type i\n", "no base file"},
+		{"file empty.rdb seq 1 type b\nfile whole seq 1 type i\n", "is empty"},
+		{"file none seq 1 type b\n", "neither a snapshot nor"},
+		{"", "lists no files"},
+	} {
+		write("aof.manifest", c[0])
+		troupeImport(t, node, 1, c[1], dir, "--yes")
+	}
+	troupeImport(t, node, 1, "not the last file", cut, whole, "--yes")
+	troupeImport(t, node, 1, "is empty", empty, "--yes")
+	troupeImport(t, node, 1, "is empty", whole, empty, "--yes")
+	for _, content := range []string{"# A heading\n", "*", aofText("SELECT 0") + set[:9]} {
+		troupeImport(t, node, 1, "neither an RDB file nor an AOF", write("other", content), "--yes")
+	}
+	unchanged()
+
+	// Each file starts in database 0, a part may be empty, and the last one may be truncated.
+	write("aof.manifest", base+"file none seq 4 type i\nfile cut seq 5 type i\n")
+	troupeImport(t, node, 0, "was left out", dir, "--yes")
+	expectReply(t, node, `"1"`, "GET", "a")
+}
+
+func TestImportRefusesSourceWithoutReplication(t *testing.T) {
+	t.Parallel()
+	node, unchanged := startNodeWithData(t)
+	source := startRedis(t, "--rename-command", "PSYNC", "").Addr
+	troupeImport(t, node, 1, "It monitors m at redis://"+source, "redis://"+startSentinel(t, source, ""), "--yes")
+	troupeImport(t, node, 1, "needs PSYNC", "redis://"+source, "--yes")
+	source = startRedis(t).Addr
+	runLines(t, source, "ACL SETUSER default -psync -sync")
+	troupeImport(t, node, 1, "needs PSYNC", "redis://"+source, "--yes")
+	unchanged()
+}
+
+func TestImportEndsOnlyAtWriteToMissingDatabase(t *testing.T) {
+	t.Parallel()
+	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
+	source := startRedis(t, "--databases", "64").Addr
+	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	c := dial(t, source)
+	send := func(lines string) {
+		for line := range strings.SplitSeq(lines, "|") {
+			do(t, c, strings.Fields(line)...)
+		}
+	}
+	send("SET a 1|SELECT 20|PUBLISH a b|FLUSHDB|SELECT 0|SET b 2|SELECT 20|PUBLISH a b|WAIT 1 10000")
+	awaitReply(t, node, "2", "DBSIZE")
+	// The source does not repeat SELECT when the link resumes.
+	send("CLIENT KILL TYPE replica|SET c 3")
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	troupeImport(t, node, 1, "written to database 20", "status")
+	expectReply(t, node, "2", "DBSIZE")
+
+	file := filepath.Join(t.TempDir(), "appendonly.aof")
+	if err := os.WriteFile(file, []byte(aofText("SET a 1|MOVE a 20")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	troupeImport(t, node, 1, "only the databases 0 to 15", file, "--yes")
+}
+
+func TestImportNamesValkeyAndItsLibraries(t *testing.T) {
+	t.Parallel()
+	source, node := migrationSources["Valkey9.1"](t, immediateSync...).Addr, startNode(t).Addr
+	must(t, source, "FUNCTION", "LOAD",
+		"#!lua name=mine\nredis.register_function('f', function() return server.call('PING') end)")
+	if text := troupeImport(t, node, 0, "instead: mine.", "redis://"+source); !strings.Contains(text, "is Valkey 9.") {
+		t.Errorf("the source is not named:\n%s", text)
+	}
+}
