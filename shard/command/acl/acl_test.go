@@ -85,3 +85,16 @@ func TestAUserThatIsMadeAgain(t *testing.T) {
 		t.Error(after.Text)
 	}
 }
+
+func TestExpensiveRulesAreRefused(t *testing.T) {
+	_, d := draftOf(t, tableOf(t, "get"), Stored{})
+	long := strings.Repeat("a", maxRuleBytes)
+	for _, rule := range []string{"(" + strings.Repeat("~a ", maxRules) + "~a)", "~" + long} {
+		if err := d.Set("u", []string{rule}); err != errTooMany {
+			t.Errorf("%.20s: got %v, want %v", rule, err, errTooMany)
+		}
+	}
+	if err := d.Set("u", []string{">" + long, "(~a +get)"}); err != nil {
+		t.Error(err)
+	}
+}

@@ -101,6 +101,8 @@ func (d *Draft) Set(name string, words []string) error {
 		return errLongName
 	case unmatched != "":
 		return ruleError("Unmatched parenthesis in acl selector starting at '" + unmatched + "'.")
+	case tooExpensive(rules):
+		return errTooMany
 	case u.newer: // they would be lost
 		return errors.New("this user has rules for commands that this node's version does not know: ask a node of the newer version")
 	}
@@ -108,6 +110,27 @@ func (d *Draft) Set(name string, words []string) error {
 		return ruleError("Error in ACL SETUSER modifier '" + rule + "': " + err.Error())
 	}
 	return nil
+}
+
+// maxRuleBytes limits the size of the rules in one ACL SETUSER, apart from passwords, which are hashed.
+const maxRuleBytes = 1 << 20
+
+// tooExpensive reports whether comparing the patterns of these rules with each other would take too long. A selector
+// counts as one rule in put, so the rules in all selectors are counted here.
+func tooExpensive(rules []string) bool {
+	size, inSelectors := 0, 0
+	for _, rule := range rules {
+		if strings.HasPrefix(rule, ">") || strings.HasPrefix(rule, "<") {
+			continue
+		}
+		if size += len(rule); size > maxRuleBytes {
+			return true
+		}
+		if strings.HasPrefix(rule, "(") {
+			inSelectors += len(strings.FieldsFunc(rule, func(r rune) bool { return strings.ContainsRune(spaces, r) }))
+		}
+	}
+	return inSelectors > maxRules
 }
 
 // put applies rules to a user and adds it. With an error it returns the rule that is wrong.
