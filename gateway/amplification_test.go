@@ -38,17 +38,19 @@ func TestPatternWorkIsLimited(t *testing.T) {
 		}
 		return receive
 	}
-	subscribe("*"+run+"%d", 200)
+	suffixes := subscribe("*"+run+"%d", 200)
 	for _, c := range clients {
 		expect(t, c, "0", "PUBLISH", long, "x")
 		expect(t, c, "1", "PUBLISH", long+"7", "x")
+		if err := suffixes(); err != nil { // The message must not meet the patterns below.
+			t.Fatal(err)
+		}
 	}
 	expensive, cheap := subscribe("*"+run+"%d*", 20), subscribe("__key*@%d__:*", 1)
 	for _, c := range clients {
-		wantError(t, c, "ERR channel name is too long", "PUBLISH", long, "x")
-		expect(t, c, "0", "PUBLISH", long[:1000], "x")
-		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered("p%d*", 1<<15)...)...)
-		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered(long+"%d", 4)...)...)
+		expect(t, c, "0", "PUBLISH", long[:600], "x")
+		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered("*p%d*", 1025)...)...)
+		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered(long+"*%d*", 1)...)...)
 		wantError(t, c, "ERR too many patterns", repeated([]any{"CONFIG", "GET"}, 257, "*")...)
 		wantError(t, c, reply.ErrPatternTooComplex, "CONFIG", "GET", "*"+run+run)
 		wantError(t, c, reply.ErrPatternTooComplex, "KEYS", strings.Repeat("["+run+"]", 2))

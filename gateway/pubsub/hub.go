@@ -24,11 +24,12 @@ const (
 
 // topic is one channel or pattern that somebody listens to, here or on other nodes.
 type topic struct {
-	kind   kind
-	name   string
-	glob   []byte        // the name of a pattern
-	subs   []*subscriber // in the order in which they subscribed
-	remote []interest    // one for each node
+	kind    kind
+	name    string
+	glob    *glob.Pattern // nil unless this is a pattern that has listeners
+	created uint64        // orders the patterns
+	subs    []*subscriber // in the order in which they subscribed
+	remote  []interest    // one for each node
 }
 
 // indexOf returns where the interest of a node is, -1: it has none.
@@ -49,8 +50,8 @@ type Hub struct {
 
 	mu       sync.RWMutex
 	topics   [kinds]map[string]*topic
-	patterns []*topic    // in the order in which they came to be
-	load     patternLoad // of patterns
+	patterns []*topic // in the order in which they came to be, including some that were released
+	created  uint64   // the number of patterns that were ever added
 	sessions map[*session.Session]*subscriber
 	boxes    map[any]*mailbox // by the loop's worker
 
@@ -118,6 +119,7 @@ func (h *Hub) subscribe(s *session.Session, k kind, name []byte) {
 		sub = &subscriber{s: s, box: h.boxOf(s.Conn.Worker())}
 		h.sessions[s] = sub
 	}
+	sub.user = s.User.Name
 	if !sub.add(k, string(name)) {
 		return
 	}
@@ -138,9 +140,10 @@ func (h *Hub) topic(k kind, name string) *topic {
 	h.listeners.Add(1)
 	switch k {
 	case pattern:
-		t.glob = []byte(name)
+		compiled := glob.Compile([]byte(name))
+		h.created++
+		t.glob, t.created = &compiled, h.created
 		h.patterns = append(h.patterns, t)
-		h.load.add(t.glob, 1)
 	case commands:
 		h.server.Env.Monitored.Store(true)
 	}
@@ -156,9 +159,10 @@ func (h *Hub) release(t *topic) {
 	h.listeners.Add(-1)
 	switch t.kind {
 	case pattern:
-		at := slices.Index(h.patterns, t)
-		h.patterns = slices.Delete(h.patterns, at, at+1)
-		h.load.add(t.glob, -1)
+		// Released patterns are removed in batches, because a client that leaves may have very many.
+		if t.glob = nil; len(h.patterns) > 2*len(h.topics[pattern]) {
+			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
+		}
 	case commands:
 		h.server.Env.Monitored.Store(false)
 	}
@@ -269,7 +273,7 @@ func patternCount(h *Hub, here bool) int {
 	if here {
 		return h.local[pattern]
 	}
-	return len(h.patterns)
+	return len(h.topics[pattern])
 }
 
 // listening returns how many clients have subscribed to a topic itself, in the whole

@@ -111,7 +111,13 @@ func (p *pair) same() {
 	if n := p.to.listeners.Load(); n != int64(len(want)) {
 		p.t.Fatalf("%d topics and peers want messages, there are %d", n, len(want))
 	}
-	if len(p.to.patterns) != len(p.to.topics[pattern]) {
+	live := 0
+	for _, t := range p.to.patterns {
+		if t.glob != nil {
+			live++
+		}
+	}
+	if live != len(p.to.topics[pattern]) || len(p.to.patterns) > 2*live {
 		p.t.Fatalf("%d patterns, %d in order", len(p.to.topics[pattern]), len(p.to.patterns))
 	}
 	if p.from.peers[2].told.acked != p.from.version {
@@ -173,7 +179,7 @@ func TestListsComeThrough(t *testing.T) {
 // A peer whose list is not there yet, or has no room, gets everything.
 func TestUnknownPeerGetsEverything(t *testing.T) {
 	p := newPair(t)
-	targets := func() []target { return p.to.targets(nil, channel, []byte("x")) }
+	targets := func() []target { list, _ := p.to.targets(nil, channel, []byte("x")); return list }
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 0}) {
 		t.Fatalf("sent to %v", got)
 	}
@@ -190,7 +196,7 @@ func TestUnknownPeerGetsEverything(t *testing.T) {
 	p.to.peers[1].heard.size = maxInterests
 	p.listen(topicKey{channel, "too much"}, 1)
 	p.tell()
-	if got := p.to.targets(nil, channel, []byte("too much")); len(got) != 1 {
+	if got, _ := p.to.targets(nil, channel, []byte("too much")); len(got) != 1 {
 		t.Fatalf("sent to %v", got)
 	}
 	p.to.forgetPeer(p.to.peers[1])

@@ -1,62 +1,59 @@
 package pubsub
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Every message is matched against the patterns of the whole cluster. These limits bound the work for one message.
 const (
-	// maxPatterns and maxPatternBytes limit the distinct patterns of the cluster. Each node checks them against the
-	// patterns that it knows, so simultaneous subscriptions can exceed them.
-	maxPatterns     = 1 << 15
-	maxPatternBytes = 4 << 20
-	// maxSearchBytes is how many bytes of a channel name all patterns together may search. Each pattern that searches
-	// gets an equal share, so that an expensive pattern cannot use up the share of a cheap one.
-	maxSearchBytes = 8 << 20
-	// minSearchShare is the smallest share. A channel name of at most this length can always be matched.
-	minSearchShare = maxSearchBytes / maxPatterns
+	// maxSearchPatterns and maxSearchPatternBytes are one connection's quota of patterns for which glob.Searches is true.
+	maxSearchPatterns     = 1024
+	maxSearchPatternBytes = 64 << 10
+	// baseSteps and stepsPerByte make up the budget for matching one message, in the steps of glob.Pattern. It grows with
+	// the channel name so that a few patterns can search a name of any length.
+	baseSteps    = 1 << 18
+	stepsPerByte = 4
+	// yieldSteps is the work after which PUBLISH lets the event loop serve others before the client's next command.
+	yieldSteps = 1 << 14
 )
 
-const (
-	errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: the cluster allows 32768 distinct patterns " +
-		"with 4 MiB in total"
-	errChannelTooLong reply.Error = "ERR channel name is too long to be matched against all subscribed patterns; " +
-		"nothing was published"
-)
+const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: a connection may have 1024 patterns with " +
+	"text between two '*', with 64 KiB in total"
 
-// patternLoad sums up what a set of patterns costs.
-type patternLoad struct {
-	count, bytes int
-	searching    int // the number of patterns for which glob.Searches is true
-	share        int // the number of bytes that each of those may search
-}
+func matchBudget(name []byte) int { return baseSteps + stepsPerByte*len(name) }
+
+// searchQuota is how much of its quota a connection uses.
+type searchQuota struct{ count, bytes int }
 
 // add adds a pattern if sign is 1, and removes it if sign is -1.
-func (l *patternLoad) add(p []byte, sign int) {
-	l.count += sign
-	l.bytes += sign * len(p)
+func (q *searchQuota) add(p []byte, sign int) {
 	if glob.Searches(p) {
-		l.searching += sign
+		q.count += sign
+		q.bytes += sign * len(p)
 	}
-	l.share = max(maxSearchBytes/max(l.searching, 1), minSearchShare)
 }
 
-// patternRefusal returns why a client may not subscribe to the patterns, or "" if it may.
-func (h *Hub) patternRefusal(patterns [][]byte) reply.Error {
+// patternRefusal returns why a client may not subscribe to the patterns, or "" if it may. It runs on the client's loop.
+func (h *Hub) patternRefusal(s *session.Session, patterns [][]byte) reply.Error {
 	if slices.ContainsFunc(patterns, glob.TooComplex) {
 		return reply.ErrPatternTooComplex
 	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	count, bytes, seen := h.load.count, h.load.bytes, map[string]bool{}
+	var quota searchQuota
+	var subscribed map[string]uint64
+	if sub := h.subscriber(s); sub != nil {
+		quota, subscribed = sub.quota, sub.topics[pattern]
+	}
+	seen := map[string]bool{}
 	for _, p := range patterns {
-		if h.topics[pattern][string(p)] != nil || seen[string(p)] {
+		if _, has := subscribed[string(p)]; has || seen[string(p)] || !glob.Searches(p) {
 			continue
 		}
-		if count, bytes = count+1, bytes+len(p); count > maxPatterns || bytes > maxPatternBytes {
+		if quota.add(p, 1); quota.count > maxSearchPatterns || quota.bytes > maxSearchPatternBytes {
 			return errTooManyPatterns
 		}
 		seen[string(p)] = true
@@ -64,26 +61,79 @@ func (h *Hub) patternRefusal(patterns [][]byte) reply.Error {
 	return ""
 }
 
-// match matches a pattern against a channel name within the pattern's share. The caller holds the lock.
-func (h *Hub) match(t *topic, name []byte) (matched, decided bool) {
-	return glob.MatchWithin(t.glob, name, false, h.load.share)
-}
-
-// mayMatch reports whether a pattern matches or is undecided. The caller holds the lock.
-func (h *Hub) mayMatch(t *topic, name []byte) bool {
-	matched, decided := h.match(t, name)
-	return matched || !decided
-}
-
-// tooLongToMatch reports whether a pattern needs more than its share to be matched against a channel name.
-func (h *Hub) tooLongToMatch(name []byte) bool {
-	if len(name) <= minSearchShare {
-		return false
+// matchHere appends to list the patterns that match a channel name and have subscribers on this node. If that exceeds
+// the budget, heavy holds the subscribers whose patterns were not all matched. The caller holds the lock.
+func (h *Hub) matchHere(list []*topic, name []byte) (matched []*topic, heavy []*subscriber, steps int) {
+	budget := matchBudget(name)
+	for _, t := range h.patterns {
+		if len(t.subs) > 0 && t.glob.Match(name, &budget) {
+			list = append(list, t)
+		}
+		if budget < 0 {
+			matched, heavy = h.matchFairly(name)
+			return matched, heavy, 2 * matchBudget(name)
+		}
 	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return len(name) > h.load.share && slices.ContainsFunc(h.patterns, func(t *topic) bool {
-		_, decided := h.match(t, name)
-		return !decided
-	})
+	return list, nil, matchBudget(name) - budget
+}
+
+// unmatched holds the patterns of a subscriber that remain to be matched.
+type unmatched struct {
+	sub      *subscriber
+	patterns []string
+}
+
+// matchFairly starts over with a new budget, which it divides among the users, and each user's share among that user's
+// connections. A user therefore gains nothing by opening more connections.
+func (h *Hub) matchFairly(name []byte) (matched []*topic, heavy []*subscriber) {
+	users := map[string][]*unmatched{}
+	for _, sub := range h.sessions {
+		if len(sub.topics[pattern]) > 0 && !sub.gone() {
+			users[sub.user] = append(users[sub.user], &unmatched{sub, slices.Collect(maps.Keys(sub.topics[pattern]))})
+		}
+	}
+	decided := map[*topic]bool{}
+	matchConnection := func(u *unmatched, budget *int) bool {
+		for ; len(u.patterns) > 0; u.patterns = u.patterns[1:] {
+			t := h.topics[pattern][u.patterns[0]]
+			if decided[t] {
+				continue
+			}
+			ok := t.glob.Match(name, budget)
+			if *budget < 0 {
+				return false
+			}
+			if decided[t] = true; ok {
+				matched = append(matched, t)
+			}
+		}
+		return true
+	}
+	budget := matchBudget(name)
+	for _, user := range divide(slices.Collect(maps.Keys(users)), &budget, func(user string, share *int) bool {
+		users[user] = divide(users[user], share, matchConnection)
+		return len(users[user]) == 0
+	}) {
+		for _, u := range users[user] {
+			heavy = append(heavy, u.sub)
+		}
+	}
+	slices.SortFunc(matched, func(a, b *topic) int { return cmp.Compare(a.created, b.created) })
+	return matched, heavy
+}
+
+// divide runs each job with an equal share of the budget, and then divides what is left among the unfinished jobs, for
+// as long as some job finishes. It returns the unfinished jobs, which are those that need the most.
+func divide[J any](jobs []J, budget *int, run func(job J, share *int) (finished bool)) []J {
+	for before := 0; len(jobs) > 0 && len(jobs) != before && *budget > 0; {
+		before = len(jobs)
+		share := *budget / len(jobs)
+		jobs = slices.DeleteFunc(jobs, func(job J) bool {
+			left := share
+			finished := run(job, &left)
+			*budget -= share - max(left, 0)
+			return finished
+		})
+	}
+	return jobs
 }

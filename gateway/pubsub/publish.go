@@ -60,7 +60,12 @@ func publish(k kind) session.LocalHandler {
 			tellReplicas(f, r)
 		}
 		if r.Tx == nil {
-			r.Out.Int(int64(h.publish(k, name, message, s, h.senderOf(s))))
+			n, steps := h.publish(k, name, message, s, h.senderOf(s))
+			if steps < yieldSteps {
+				r.Out.Int(int64(n))
+			} else { // A postponed reply lets the loop serve other clients and the watchdog first.
+				s.Postpone()(func(out *reply.Writer) { out.Int(int64(n)) })
+			}
 			return
 		}
 		n, some := h.receivers(k, name)
@@ -82,9 +87,6 @@ const minCheckedMessage = 4 << 10
 func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
-	}
-	if k == channel && h.tooLongToMatch(name) {
-		return errChannelTooLong
 	}
 	if size := len(name) + len(message); size >= minCheckedMessage {
 		if n, _ := h.receivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {

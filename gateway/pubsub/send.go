@@ -35,21 +35,24 @@ type target struct {
 // usualTargets is for how many nodes no memory is allocated.
 const usualTargets = 8
 
-// publish sends a message to all listeners and returns their number. self is the session that
-// publishes, if this is its loop, else nil: its own copy goes to its output at once, before any reply.
-func (h *Hub) publish(k kind, name, message []byte, self *session.Session, to sender) int {
+// usualMatches is for how many matching patterns no memory is allocated.
+const usualMatches = 8
+
+// publish sends a message to all listeners, and returns their number and the steps that matching took. self is the
+// session that publishes, if this is its loop, else nil: its own copy goes to its output at once, before any reply.
+func (h *Hub) publish(k kind, name, message []byte, self *session.Session, to sender) (receivers, steps int) {
 	h.flush()
 	return h.send(topicMessage, k, name, message, self, to)
 }
 
-func (h *Hub) send(topic peer.Topic, k kind, name, message []byte, self *session.Session, to sender) (receivers int) {
+func (h *Hub) send(topic peer.Topic, k kind, name, message []byte, self *session.Session, to sender) (receivers, steps int) {
 	var room [usualTargets]target
 	h.mu.RLock()
-	receivers = h.deliverHere(k, name, message, self, false)
-	targets := h.targets(room[:0], k, name)
+	receivers, steps = h.deliverHere(k, name, message, self, false)
+	targets, remoteSteps := h.targets(room[:0], k, name)
 	h.mu.RUnlock()
-	if len(targets) == 0 {
-		return receivers
+	if steps += remoteSteps; len(targets) == 0 {
+		return receivers, steps
 	}
 	content := appendMessage(make([]byte, 0, len(name)+len(message)+messageHead), k, name, message)
 	for _, t := range targets {
@@ -58,7 +61,7 @@ func (h *Hub) send(topic peer.Topic, k kind, name, message []byte, self *session
 			receivers += t.count
 		}
 	}
-	return receivers
+	return receivers, steps
 }
 
 // messageHead is more than a message between nodes takes beside its words.
@@ -67,7 +70,7 @@ const messageHead = 16
 // deliverHere sends a message, which it may keep, to the listeners on this node. The caller holds the lock. foreign
 // tells that it is a keyspace event or a command of another node: clients of a Redis Cluster do not get it, as
 // they ask every node for its own.
-func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, foreign bool) (receivers int) {
+func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, foreign bool) (receivers, steps int) {
 	d := delivery{
 		self: self, foreign: foreign, limit: &h.server.Limits.Load().Output[session.ClassPubSub], room: h.maxFanOut(),
 	}
@@ -81,20 +84,20 @@ func (h *Hub) deliverHere(k kind, name, message []byte, self *session.Session, f
 		receivers = len(t.subs)
 	}
 	if k == shardChannel || k == commands {
-		return receivers
+		return receivers, 0
 	}
-	for _, t := range h.patterns {
-		if len(t.subs) == 0 {
-			continue
-		}
-		if matched, decided := h.match(t, name); matched {
-			d.deliver(t, func() []byte { return encode(messageWords[pattern], t.glob, name, message) })
-			receivers += len(t.subs)
-		} else if !decided {
-			d.disconnect(t)
+	var room [usualMatches]*topic
+	matched, heavy, steps := h.matchHere(room[:0], name)
+	for _, sub := range heavy {
+		if !foreign || !sub.s.Port.Cluster {
+			sub.disconnect() // It must not miss a message silently.
 		}
 	}
-	return receivers
+	for _, t := range matched {
+		d.deliver(t, func() []byte { return encode(messageWords[pattern], []byte(t.name), name, message) })
+		receivers += len(t.subs)
+	}
+	return receivers, steps
 }
 
 // maxFanOut returns how many bytes the copies of one message may take on this node, apart from the first copy. Every
@@ -137,21 +140,11 @@ func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	}
 }
 
-// disconnect disconnects the subscribers of a pattern that is too expensive to match against the channel, because they
-// must not miss a message silently. PUBLISH refuses such a channel beforehand, but keyspace events cannot.
-func (d *delivery) disconnect(t *topic) {
-	for _, sub := range t.subs {
-		if !d.foreign || !sub.s.Port.Cluster {
-			sub.disconnect()
-		}
-	}
-}
-
 // targets appends the other nodes that have listeners to a message, and those that have not yet
 // told which they have. The caller holds the lock.
-func (h *Hub) targets(list []target, k kind, name []byte) []target {
+func (h *Hub) targets(list []target, k kind, name []byte) (_ []target, steps int) {
 	if len(h.peers) == 0 {
-		return list
+		return list, 0
 	}
 	if k != commands { // else MONITOR is answered once all nodes know of it
 		for _, node := range h.all {
@@ -162,11 +155,27 @@ func (h *Hub) targets(list []target, k kind, name []byte) []target {
 		list = t.targets(list)
 	}
 	if k == shardChannel || k == commands {
-		return list
+		return list, 0
 	}
+	budget := matchBudget(name)
 	for _, t := range h.patterns {
-		if len(t.remote) > 0 && h.mayMatch(t, name) {
+		if len(t.remote) == 0 {
+			continue
+		}
+		if matched := t.glob.Match(name, &budget); budget < 0 {
+			return h.allPeers(list), matchBudget(name)
+		} else if matched {
 			list = t.targets(list)
+		}
+	}
+	return list, matchBudget(name) - budget
+}
+
+// allPeers appends the peers that are not yet in the list, so that each matches the message against its own patterns.
+func (h *Hub) allPeers(list []target) []target {
+	for node := range h.peers {
+		if !slices.ContainsFunc(list, func(t target) bool { return t.node == node }) {
+			list = append(list, target{node, 0})
 		}
 	}
 	return list
@@ -194,19 +203,20 @@ func (h *Hub) receivers(k kind, name []byte) (n int, some bool) {
 		n = len(t.subs)
 	}
 	if k != shardChannel {
-		for _, t := range h.patterns {
-			if len(t.subs) > 0 && h.mayMatch(t, name) {
-				n += len(t.subs)
-			}
+		var room [usualMatches]*topic
+		matched, heavy, _ := h.matchHere(room[:0], name)
+		for _, t := range matched {
+			n += len(t.subs)
 		}
+		some = len(heavy) > 0
 	}
-	targets := h.targets(room[:0], k, name)
+	targets, _ := h.targets(room[:0], k, name)
 	for _, t := range targets {
 		if h.server.Streams.Reachable(t.node) {
 			n += t.count
 		}
 	}
-	return n, n > 0 || len(targets) > 0
+	return n, some || n > 0 || len(targets) > 0
 }
 
 // receive returns the function that takes other nodes' messages, or their keyspace events.

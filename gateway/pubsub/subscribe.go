@@ -36,7 +36,7 @@ var (
 func subscribe(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		if k == pattern {
-			if why := of(s).patternRefusal(r.Args[1:]); why != "" {
+			if why := of(s).patternRefusal(s, r.Args[1:]); why != "" {
 				r.Out.Error(why)
 				return
 			}

@@ -16,6 +16,8 @@ type subscriber struct {
 	box     *mailbox
 	topics  [kinds]map[string]uint64 // when it subscribed, as a count
 	counter uint64
+	user    string // the name of the user at the last subscription
+	quota   searchQuota
 
 	mu    sync.Mutex
 	queue [][]byte // messages for the loop to write
@@ -33,6 +35,9 @@ func (sub *subscriber) add(k kind, name string) bool {
 	if sub.topics[k] == nil {
 		sub.topics[k] = map[string]uint64{}
 	}
+	if k == pattern {
+		sub.quota.add([]byte(name), 1)
+	}
 	sub.counter++
 	sub.s.SubBytes += len(name)
 	sub.topics[k][name] = sub.counter
@@ -43,6 +48,9 @@ func (sub *subscriber) add(k kind, name string) bool {
 func (sub *subscriber) remove(k kind, name string) bool {
 	if _, there := sub.topics[k][name]; !there {
 		return false
+	}
+	if k == pattern {
+		sub.quota.add([]byte(name), -1)
 	}
 	delete(sub.topics[k], name)
 	sub.s.SubBytes -= len(name)
@@ -109,6 +117,13 @@ func (sub *subscriber) disconnect() {
 	if !sub.over {
 		sub.cut()
 	}
+}
+
+// gone reports whether the subscriber was disconnected or has left.
+func (sub *subscriber) gone() bool {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	return sub.over
 }
 
 // behind returns how many bytes the client has not taken.

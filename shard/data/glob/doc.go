@@ -11,5 +11,6 @@
 //
 // Stars divide a pattern into segments, whose elements each take exactly one byte. The first and the last segment are
 // compared with the ends of the string. Every other segment is searched for once, because its leftmost match is always
-// the best one. Unless the pattern is TooComplex, the work is linear in the length of the string. Nothing allocates.
+// the best one. Unless the pattern is TooComplex, the work is linear in the length of the string. Match does not
+// allocate. Compile is for patterns that are matched many times, and whose work must be counted and limited.
 package glob

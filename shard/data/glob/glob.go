@@ -3,37 +3,29 @@ package glob
 // Match reports whether pattern matches all of s. With nocase, ASCII letters
 // match in either case.
 func Match(pattern, s []byte, nocase bool) bool {
-	matched, _ := MatchWithin(pattern, s, nocase, len(s))
-	return matched
-}
-
-// MatchWithin is like Match, but searches for the segments between two stars only in the first limit bytes that follow
-// the pattern's first segment. If that is not enough to find the answer, matched and decided are both false.
-func MatchWithin(pattern, s []byte, nocase bool, limit int) (matched, decided bool) {
 	if len(s) == 0 {
-		return len(pattern) == 0, true
+		return len(pattern) == 0
 	}
 	p, i, ok := matchSegment(pattern, s, nocase)
 	if !ok || p == len(pattern) {
-		return ok && i == len(s), true
+		return ok && i == len(s)
 	}
-	window := s[:i+min(limit, len(s)-i)]
 	for {
 		start := skipStars(pattern, p)
 		n := 0 // the number of elements in the segment
 		for p = start; p < len(pattern) && pattern[p] != '*'; n++ {
 			if n == len(s)-i {
-				return false, true
+				return false
 			}
 			p, _ = matchOne(pattern, p, 0, false)
 		}
 		if p == len(pattern) {
 			_, _, ok = matchSegment(pattern[start:], s[len(s)-n:], nocase)
-			return ok, true
+			return ok
 		}
-		end := search(pattern[start:p], n, window[i:], nocase)
+		end := search(pattern[start:p], n, s[i:], nocase)
 		if end < 0 {
-			return false, len(window) == len(s)
+			return false
 		}
 		i += end
 	}
