@@ -267,7 +267,7 @@ func TestWrongStreams(t *testing.T) {
 	if _, err := client.GetProcessDiagnostics(within(t), &remote.GetProcessDiagnosticsRequest{}); err == nil {
 		t.Error("a process is shown")
 	}
-	conn, err := grpc.Dial(b.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(b.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ func TestDeb(t *testing.T) {
 	}
 	output(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unitFile)
 
-	here := strings.NewReplacer(" /", " "+dir+"/", "port 6379", fmt.Sprintf("port %s\nconsole-port %s\ncluster deb-%[1]s\n"+
+	here := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf("\nport %s\nconsole-port %s\ncluster deb-%[1]s\n"+
 		"slots-port 0\ngossip-port 0\nactor-port 0\nstream-port 0", ports[0], ports[1]))
 	// The package's script generates the secret. Here it leaves systemd alone, and the file with the current user.
 	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd", "troupe:troupe", fmt.Sprint(os.Geteuid()))
