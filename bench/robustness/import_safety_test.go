@@ -92,6 +92,9 @@ func TestFailedImportKeepsData(t *testing.T) {
 
 	// A repeated full sync that cannot be read leaves the data of the first one.
 	troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+	runLines(t, node, "CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru") // A switch would evict the imported keys.
+	troupeImport(t, node, 1, "has reached maxmemory", "switch")
+	runLines(t, node, "CONFIG SET maxmemory 0")
 	if _, err := pipeline(dial(t, source), []string{"MULTI"}, []string{"DEBUG", "CHANGE-REPL-ID"},
 		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
 		t.Fatal(err)

@@ -222,7 +222,9 @@ func importSentence(st *importer.Status) string {
 	case st.Phase == importer.None:
 		return "No import is under way."
 	case st.Phase == importer.Failed:
-		return fmt.Sprintf("the import from %s has failed: %s\nBegin it again, or let clients write here with `troupe import stop`", from, st.Problem)
+		return fmt.Sprintf("the import from %s has failed: %s\nIf a replicated command failed, the data here may include "+
+			"part of its transaction or later writes.\nBegin it again, or let clients write here with `troupe import stop`",
+			from, st.Problem)
 	case st.Phase == importer.Connecting && st.Verified > 0:
 		return fmt.Sprintf("Receiving and verifying the snapshot of %s: %s keys.", from, count(st.Verified))
 	case st.Phase == importer.Connecting && st.Problem != "":

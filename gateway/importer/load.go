@@ -98,14 +98,21 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 
 var errNoRoom = fatal{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
 
+// hasRoom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
+func hasRoom(srv *session.Server, shard int) bool {
+	if owner := srv.Env.Shards[shard].Owner(); owner != 0 {
+		return session.HasRoom(srv, owner)
+	}
+	return srv.Scarce(command.DenyOOM) == ""
+}
+
 // give gives a shard operations. With mustFit it fails if the shard's node has reached maxmemory.
 func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
 	if err := j.wanted(ctx); err != nil {
 		return err
 	}
 	srv := j.Server
-	if owner := srv.Env.Shards[index].Owner(); mustFit &&
-		(owner == 0 && srv.Scarce(command.DenyOOM) != "" || owner != 0 && !session.HasRoom(srv, owner)) {
+	if mustFit && !hasRoom(srv, index) {
 		return errNoRoom
 	}
 	if why := srv.Scarce(command.Write); why != "" {

@@ -52,6 +52,12 @@ func (j *job) switchOver() error {
 	if c := j.report().Check; c != nil && c.Differ > 0 {
 		return errors.New("the last check has found keys that differ: import again")
 	}
+	for shard := range j.Server.Env.Shards {
+		if !hasRoom(j.Server, shard) {
+			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or refuse " +
+				"writes right after the switch: raise maxmemory or free some space, and switch again")
+		}
+	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
 	defer cancel() // closes the connections
 	masters := make(oldMasters, len(a.links))
