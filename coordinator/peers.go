@@ -107,7 +107,13 @@ func (n *Coordinators) Order(o *engine.Order) *engine.Answer {
 
 // sign notes in an answer whose it is, and takes out what an older version cannot read, if the cluster may have one.
 func sign(n *Coordinators, a *engine.Answer, from directory.Process) {
-	a.From, a.Kept = from, a.Kept && n.env.Where.Load().Level >= catalog.LevelOfKept
+	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
+	if a.From != from {
+		a.From = from
+	}
+	if a.Kept && n.env.Where.Load().Level < catalog.LevelOfKept {
+		a.Kept = false
+	}
 }
 
 // Fence ends the sagas of this node's clients, as the node may not serve any more.

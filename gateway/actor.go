@@ -38,13 +38,14 @@ func (h *heart) Receive(ctx actor.Context) {
 	}
 }
 
-// spawnHeart starts the gateway's actor and returns how to send it a beat.
-func (g *Gateway) spawnHeart() (send func(beat), err error) {
+// spawnHeart starts the gateway's actor and returns functions that send it a beat and that stop it. stop waits for the
+// beat that is running.
+func (g *Gateway) spawnHeart() (send func(beat), stop func() error, err error) {
 	root := g.Node.System.Root
 	props := actor.PropsFromProducer(func() actor.Actor { return &heart{gateway: g} }, system.AlwaysRestart())
 	pid, err := root.SpawnNamed(props, "gateway")
 	if err != nil {
-		return nil, fmt.Errorf("spawn gateway: %w", err)
+		return nil, nil, fmt.Errorf("spawn gateway: %w", err)
 	}
-	return func(b beat) { root.Send(pid, b) }, nil
+	return func(b beat) { root.Send(pid, b) }, func() error { return root.StopFuture(pid).Wait() }, nil
 }

@@ -208,7 +208,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.prepare(cfg); err != nil {
 		return err
 	}
-	send, err := g.spawnHeart()
+	send, stopHeart, err := g.spawnHeart()
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 			return err
 		}
 	}
-	go g.tick(send)
+	go g.tick(send, stopHeart)
 	go g.runWatchdog()
 	g.storage.links.in.Start()
 	return nil
@@ -376,8 +376,8 @@ func PageOf(g *Gateway) *net.TCPAddr {
 	return g.console.Addr()
 }
 
-// tick sends beats until the node stops.
-func (g *Gateway) tick(send func(beat)) {
+// tick sends beats until the node stops. It then stops the actor, because a late beat would use what is being closed.
+func (g *Gateway) tick(send func(beat), stopHeart func() error) {
 	defer close(g.ticks.done)
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -386,6 +386,9 @@ func (g *Gateway) tick(send func(beat)) {
 		case now := <-t.C:
 			send(beat{now})
 		case <-g.ticks.stop:
+			if err := stopHeart(); err != nil {
+				g.log.Warn("background work did not stop in time", "error", err)
+			}
 			return
 		}
 	}

@@ -151,6 +151,7 @@ func (n *Participants) run(s *stripe, o *engine.Order) *engine.Answer {
 		return p.repeat(o)
 	}
 	work := p.begin(o)
+	p.answer.From = n.host.Self() // The answer must not be written after the lock is released, because Tick copies it.
 	if p.logged {
 		p.add(o.Work)
 	}
