@@ -20,6 +20,7 @@ func numbered(format string, n int) []any {
 }
 
 func TestPatternWorkIsLimited(t *testing.T) {
+	skipLargeRequests(t)
 	t.Parallel()
 	nodes, clients := troupe(t, 2, 4, false)
 	configureAll(t, nodes, "notify-keyspace-events", "K$")
@@ -69,6 +70,7 @@ func TestPatternWorkIsLimited(t *testing.T) {
 
 // TestLargeValueIsProcessedOnce sends requests that time out if a large value is processed again for each argument.
 func TestLargeValueIsProcessedOnce(t *testing.T) {
+	skipLargeRequests(t)
 	t.Parallel()
 	const n = 20000
 	nodes, clients := troupe(t, 2, 4, false)
@@ -125,6 +127,7 @@ func TestConsumerNamesAreLimited(t *testing.T) {
 }
 
 func TestRepeatedPendingReadsAreLimited(t *testing.T) {
+	skipLargeRequests(t)
 	t.Parallel()
 	_, clients := troupe(t, 2, 4, false)
 	read := func(n int, id string) []any {
@@ -140,5 +143,13 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 	for _, c := range clients {
 		expect(t, c, "300", "EVAL",
 			"return #redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', KEYS[1], KEYS[1], 0, 0)[2][2]", 1, "t")
+	}
+}
+
+// skipLargeRequests skips a test in short mode, which is how the race detector runs. It slows a large request down so
+// much that nodes take each other for failed.
+func skipLargeRequests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("large requests run only without -short")
 	}
 }

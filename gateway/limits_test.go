@@ -181,6 +181,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 
 // TestCostlyRequestsAreRefused covers requests whose cost in time or memory is far larger than their size.
 func TestCostlyRequestsAreRefused(t *testing.T) {
+	skipLargeRequests(t)
 	t.Parallel()
 	nodes, clients := troupe(t, 2, 4, false)
 	configureAll(t, nodes, "maxmemory", "1gb")

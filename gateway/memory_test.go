@@ -83,7 +83,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 	if limit := nodes[0].Node.Env.Config.Load().MaxClients; limit != 64<<20 {
 		t.Errorf("clients may use %d bytes", limit)
 	}
-	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "1mb")
+	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
 	long := strings.Repeat("x", 50_000)
 	for evicted, tc := range []struct{ first, command, rest string }{
 		{"PING", "WATCH", long},

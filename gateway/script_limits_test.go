@@ -73,6 +73,7 @@ func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
 
 // A long script takes a different path in each of these commands, because it is compiled off the event loop.
 func TestLongScripts(t *testing.T) {
+	skipLargeRequests(t)
 	t.Parallel()
 	_, clients := troupe(t, 2, 4, false)
 	var numbers strings.Builder
