@@ -340,7 +340,7 @@ func TestDebugOfTheCluster(t *testing.T) {
 
 func TestShutdownEndsOneNode(t *testing.T) {
 	nodes, clients := troupe(t, 3, 16, false)
-	if err := clients[1].Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
+	if err := clients[1].WithTimeout(2*time.Second).Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
 		t.Error("SHUTDOWN was answered")
 	}
 	select {
