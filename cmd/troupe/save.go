@@ -17,7 +17,7 @@ const noSave = `""`
 // dumpName is Redis's name for the file.
 const dumpName = "dump.rdb"
 
-// keepKeys says where the node saves keys, and when. dir is --dir, and given tells whether a person has said so.
+// keepKeys configures where and when the node saves snapshots. dir is --dir, and given reports whether --save was set.
 func keepKeys(cfg *gateway.Config, dir, save string, given bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {

@@ -28,7 +28,7 @@ type Host interface {
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
 	// has taken that over, or a later one of its member, which has p's data from its disk.
 	Heir(p directory.Process) (directory.Process, Standing)
-	// Missing tells whether a member is down or out of reach. It may ask for an outcome later even if it has no disk,
+	// Missing reports whether a member is down or unreachable. It may ask for an outcome later even if it has no disk,
 	// because its process may be alive.
 	Missing() bool
 	// Log keeps what participants have promised; nil: that ends with the process.

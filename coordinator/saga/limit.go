@@ -77,7 +77,7 @@ func (c *Coordinator) exceeded() {
 	}
 }
 
-// failTooLarge aborts the saga for good.
+// failTooLarge aborts the saga without retrying it.
 func (c *Coordinator) failTooLarge() { c.failure, c.over = c.call.Allowance.Refusal(), true }
 
 // noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,

@@ -53,7 +53,7 @@ func (list links) from(p directory.Process, e *Env) int {
 	})
 }
 
-// promised tells whether a participant on another node may have promised to commit, and may still act on that. This
+// promised reports whether a participant on another node may have voted to commit, and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
 func (list links) promised(d *directory.Directory) bool {
 	return slices.ContainsFunc(list, func(l link) bool {

@@ -181,7 +181,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	return err
 }
 
-// copy fetches the next operations of all walks, and tells whether these have passed all keys.
+// copy fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
 func (s *Sources) copy(ctx context.Context, into *dump.Spool) (passed bool, err error) {
 	answers, err := s.ask(ctx, askCopy)
 	if err != nil {

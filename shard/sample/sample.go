@@ -59,7 +59,7 @@ func Start(c *engine.Ctx, n int64) (l Limit, ok bool) {
 	return Limit{out: c.Out, left: count}, true
 }
 
-// Next tells whether another element is to be drawn.
+// Next reports whether another element should be drawn.
 func (l *Limit) Next() bool {
 	l.left--
 	return l.left >= 0 && !l.out.Exceeded()
