@@ -1,5 +1,4 @@
-// Package lint holds the rules of the house as tests over the source itself: the
-// import chain, one door for each outside library, sizes of files and functions,
-// a doc.go in every package, and what must not appear. `go test ./bench/lint`
-// names each place that breaks one.
+// Package lint checks the design rules that general-purpose linters cannot express: imports point in one direction,
+// third-party libraries are confined to the packages that wrap them, state machines are deterministic, and every
+// package is documented. The rules are tests, so `go test ./bench/lint` reports each violation.
 package lint

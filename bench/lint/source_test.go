@@ -8,31 +8,29 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
 
 const module = "github.com/troupedb/troupe/"
 
-// source is one Go file of the module, tests included.
+// source is one parsed Go file of the repository.
 type source struct {
-	path string // from the module's root, with slashes
-	text []byte
+	path string // relative to the module root, with forward slashes
 	file *ast.File
 	set  *token.FileSet
 }
 
-func (s *source) test() bool      { return strings.HasSuffix(s.path, "_test.go") }
-func (s *source) dir() string     { return path.Dir(s.path) }
-func (s *source) room() string    { room, _, _ := strings.Cut(s.path, "/"); return room }
-func (s *source) generated() bool { return ast.IsGenerated(s.file) }
+func (s *source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
+func (s *source) dir() string  { return path.Dir(s.path) }
 
-func (s *source) at(pos token.Pos) string {
-	p := s.set.Position(pos)
-	return s.path + ":" + itoa(p.Line)
+// position formats pos as path:line.
+func (s *source) position(pos token.Pos) string {
+	return s.path + ":" + strconv.Itoa(s.set.Position(pos).Line)
 }
 
-// sources parses every Go file of the module.
+// sources parses every Go file of the repository, including tests.
 func sources(t *testing.T) []*source {
 	t.Helper()
 	root := moduleRoot(t)
@@ -48,17 +46,13 @@ func sources(t *testing.T) []*source {
 		if d.IsDir() || !strings.HasSuffix(name, ".go") || filepath.Dir(file) == root {
 			return nil
 		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
 		set := token.NewFileSet()
-		parsed, err := parser.ParseFile(set, file, text, parser.ParseComments)
+		parsed, err := parser.ParseFile(set, file, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
 		rel, err := filepath.Rel(root, file)
-		all = append(all, &source{filepath.ToSlash(rel), text, parsed, set})
+		all = append(all, &source{filepath.ToSlash(rel), parsed, set})
 		return err
 	})
 	if err != nil {
@@ -81,7 +75,7 @@ func moduleRoot(t *testing.T) string {
 			return dir
 		}
 		if filepath.Dir(dir) == dir {
-			t.Fatal("no go.mod above the test")
+			t.Fatal("found no go.mod in any parent directory")
 		}
 		dir = filepath.Dir(dir)
 	}

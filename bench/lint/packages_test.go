@@ -1,0 +1,87 @@
+package lint
+
+import (
+	"go/ast"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestPackagesAreDocumented(t *testing.T) {
+	documented := map[string]bool{}
+	for _, s := range sources(t) {
+		if !s.isTest() && !ast.IsGenerated(s.file) {
+			documented[s.dir()] = documented[s.dir()] || s.file.Doc != nil
+		}
+	}
+	for dir, ok := range documented {
+		if !ok && !strings.HasPrefix(dir, "proto/") {
+			t.Errorf("%s has no package comment", dir)
+		}
+	}
+}
+
+// purePackages are deterministic state machines. They start no goroutines and use no clock, file, socket or global
+// randomness, so that the simulator can replay them from a seed.
+var purePackages = []string{
+	"coordinator/catalog",
+	"coordinator/migrate",
+	"coordinator/placement",
+	"coordinator/programs",
+	"coordinator/saga",
+	"gateway/partner/takeover",
+	"shard/bitmap",
+	"shard/engine",
+	"shard/generic",
+	"shard/hash",
+	"shard/keyspace",
+	"shard/list",
+	"shard/locks",
+	"shard/rdb",
+	"shard/replica",
+	"shard/set",
+	"shard/str",
+	"shard/wire",
+	"shard/zset",
+}
+
+// impureFiles maps the files that are exempt from TestEnginesArePure to the reason for the exemption.
+var impureFiles = map[string]string{
+	"coordinator/saga/running.go": "every goroutine of a node registers its running scripts here",
+}
+
+var (
+	impureImports   = []string{`"os"`, `"net"`, `"sync"`, `"math/rand"`, `"math/rand/v2"`, `"syscall"`}
+	impureTimeFuncs = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+)
+
+func TestEnginesArePure(t *testing.T) {
+	for _, dir := range purePackages {
+		if _, err := os.Stat(filepath.Join(moduleRoot(t), dir)); err != nil {
+			t.Errorf("purePackages lists a package that does not exist: %v", err)
+		}
+	}
+	for _, s := range sources(t) {
+		if s.isTest() || !slices.Contains(purePackages, s.dir()) || impureFiles[s.path] != "" {
+			continue
+		}
+		for _, imp := range s.file.Imports {
+			if slices.Contains(impureImports, imp.Path.Value) {
+				t.Errorf("%s: a pure package imports %s", s.position(imp.Pos()), imp.Path.Value)
+			}
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.GoStmt:
+				t.Errorf("%s: a pure package starts a goroutine", s.position(n.Pos()))
+			case *ast.SelectorExpr:
+				if x, ok := n.X.(*ast.Ident); ok && x.Name == "time" && slices.Contains(impureTimeFuncs, n.Sel.Name) {
+					t.Errorf("%s: a pure package calls time.%s", s.position(n.Pos()), n.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+}
