@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// thirdIs makes the third member of a peer rig up or down, in a cluster whose members are all of this version.
+// thirdIs makes the third member of a peer rig up or down.
 func thirdIs(r *rig, state directory.State) {
 	r.change(func(d *directory.Directory) { d.Members[2].State = state })
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -28,7 +27,7 @@ func (n *Node) Follow(d *directory.Directory) bool {
 	if !n.Env.Where.Advance(d) {
 		return false
 	}
-	if n.Env.Log != nil && d.Level >= catalog.LevelOfPatches {
+	if n.Env.Log != nil {
 		n.Env.Log.Patch(keyspace.PatchFrom)
 	}
 	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -219,8 +218,8 @@ func TestPlaceInQuickTurns(t *testing.T) {
 	})
 }
 
-// TestPatchesWaitForTheirLevel: the log has small collections whole while a member's version cannot read patches.
-func TestPatchesWaitForTheirLevel(t *testing.T) {
+// TestLogUsesPatches checks that a change to a small collection is logged as a patch, not as the whole value.
+func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
 	r := &following{rig: newLoggingRig(t, 1, log)}
 	r.d = directory.Directory{
@@ -232,13 +231,11 @@ func TestPatchesWaitForTheirLevel(t *testing.T) {
 		r.submit(r.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
 		return log.Last() - before
 	}
-	r.next(func(d *directory.Directory) { d.Level = catalog.LevelOfPatches - 1 })
+	r.next(func(d *directory.Directory) {})
 	for field := range 100 {
 		set(field)
 	}
-	whole := set(100)
-	r.next(func(d *directory.Directory) { d.Level = catalog.LevelOfPatches })
-	if patch := set(101); whole < 6000 || patch > 400 {
-		t.Errorf("HSET takes %d bytes of the log before that level, and %d at it", whole, patch)
+	if patch := set(100); patch > 400 {
+		t.Errorf("HSET takes %d bytes of the log, want at most 400", patch)
 	}
 }

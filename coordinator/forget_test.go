@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -42,10 +41,10 @@ func (h *byHand) ticks() uint32 {
 	return eras.Now() - first
 }
 
-// change makes the rig's node follow a changed directory, of a cluster whose members are all of this version.
+// change makes the rig's node follow a changed directory.
 func (r *rig) change(f func(*directory.Directory)) {
 	d := *r.node.Env.Where.Load()
-	d.Epoch, d.Level, d.Members, d.Assignments = d.Epoch+1, catalog.Level, slices.Clone(d.Members), slices.Clone(d.Assignments)
+	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	f(&d)
 	r.node.Follow(&d)
 }

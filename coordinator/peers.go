@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -100,19 +99,16 @@ const reachPatience = 5000
 func (n *Coordinators) Order(o *engine.Order) *engine.Answer {
 	a := n.participants.take(o)
 	if a != nil {
-		sign(n, a, cmp.Or(o.To, n.env.Process()))
+		sign(a, cmp.Or(o.To, n.env.Process()))
 	}
 	return a
 }
 
-// sign notes in an answer whose it is, and takes out what an older version cannot read, if the cluster may have one.
-func sign(n *Coordinators, a *engine.Answer, from directory.Process) {
+// sign notes in an answer whose it is.
+func sign(a *engine.Answer, from directory.Process) {
 	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
 	if a.From != from {
 		a.From = from
-	}
-	if a.Kept && n.env.Where.Load().Level < catalog.LevelOfKept {
-		a.Kept = false
 	}
 }
 
@@ -128,7 +124,7 @@ func (n *Coordinators) Answer(a *engine.Answer) { tell(n, a, n.env.Process()) }
 // tell sends the answer of a process's participant to its saga's coordinator.
 func tell(n *Coordinators, a *engine.Answer, from directory.Process) {
 	to := saga.ProcessOf(a.Saga)
-	if sign(n, a, from); to == n.env.Process() {
+	if sign(a, from); to == n.env.Process() {
 		n.Take(a)
 		return
 	}

@@ -247,11 +247,8 @@ func (m *member) run() {
 	})
 }
 
-// compare tells whoever has started the node if the cluster keeps another number of copies, or other addresses.
+// compare tells whoever has started the node if the cluster keeps another number of copies.
 func (m *member) compare() {
-	if me := m.Directory().Me(); me != nil && me.Announced != settings.Announced(m.g.Server.Config) {
-		m.g.log.Warn("other nodes do not announce this one's addresses, as some are of an older version: start it again once all are upgraded")
-	}
 	if has := m.g.Server.Config.Value("copies"); m.copies != 0 && strconv.Itoa(m.copies) != has {
 		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", has)
 	}

@@ -57,7 +57,7 @@ func (r *room) tell(g *Gateway, again bool) {
 		session.NoteFullShards(g.Server, d.Self, shards)
 	}
 	repeated := again && (full || shards != nil)
-	if !changed && !repeated || d.Mixed { // a node of an older version does not know the topic
+	if !changed && !repeated {
 		return
 	}
 	r.full, r.fullShards = full, shards

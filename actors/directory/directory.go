@@ -84,7 +84,7 @@ type Member struct {
 
 // Endpoints is where clients find a member, besides its Host and ClientPort.
 type Endpoints struct {
-	// SlotsPort is where clients find a node of a Redis Cluster; 0: its version has no
+	// SlotsPort is where clients find a node of a Redis Cluster; 0: it has no
 	// such port, and is one at ClientPort.
 	SlotsPort int
 	// ConsolePort is the port of the member's console, or 0 if it has none.
@@ -215,11 +215,10 @@ type Directory struct {
 	LastProcess Process
 	// Former are processes that have ended, and whose data and promises a member still has.
 	Former []Former
-	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies, and 1 as long
-	// as a member's version knows no copies.
+	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
 	Copies int
-	// Level is what the versions of all members know, see catalog.Level.
-	Level uint32
+	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
+	ClusterVersion uint32
 	// Takeovers are the last ones, the latest last.
 	Takeovers []Takeover
 	// Losses are the losses of data that no operator has acknowledged, oldest first.

@@ -103,7 +103,7 @@ const (
 )
 
 // protocol is the version of the streams.
-const protocol = 2
+const protocol = 1
 
 func streamFrame(kind byte, id uint64, content []byte) []byte {
 	body := append(binary.AppendUvarint([]byte{kind}, id), content...)

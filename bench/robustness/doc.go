@@ -22,7 +22,7 @@
 //     cluster's password (password), has a name of its own (name), and founds a cluster
 //     anew when nobody remembers the old one (refound).
 //   - With copies (copies_*_test.go) nothing is lost when a node is killed, and its heir too (kill), when one stands still (pause),
-//     when all lose their power and one its disk (power), when they are restarted or upgraded in turn (restart, upgrade)
+//     when all lose their power and one its disk (power), when they are restarted in turn (restart)
 //     or end in any order (ends), or when one does not reach its partner (detour).
 //
 // A plain `go test` runs some seconds of it. Every random test prints its seed

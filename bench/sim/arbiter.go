@@ -23,7 +23,7 @@ type arbiter struct {
 
 // found makes the cluster of all nodes, with the shards spread evenly.
 func (a *arbiter) found() {
-	a.d = directory.Directory{Slots: a.w.o.Setup.slots, Epoch: 1, Level: catalog.Level, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
+	a.d = directory.Directory{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.Process]*process{}
 	for _, n := range a.w.nodes[1:] {
 		a.d.Members = append(a.d.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, Process: a.nextProcess(), Abilities: directory.Abilities{Disk: n.p.folder()}})

@@ -184,7 +184,6 @@ func (l links) arrived(s *stream, b []byte) {
 		p.w.Stats.Fenced++
 		return
 	}
-	checkKnown(to, p, parsed)
 	parsed.Now = to.clock()
 	if a := to.sagas.Order(parsed); a != nil {
 		b := wire.AppendAnswer(nil, a)

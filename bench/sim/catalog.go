@@ -37,8 +37,7 @@ type leader struct {
 
 // beat is the last heartbeat of a process.
 type beat struct {
-	at    int64
-	level uint32
+	at int64
 }
 
 const (
@@ -51,7 +50,7 @@ const (
 // describe returns what a process says of itself.
 func describe(p *process) catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder(), Commands: p.version.commands},
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder()},
 	}}
 }
 
@@ -63,10 +62,9 @@ func newAgreement(w *World) *agreement {
 	carryOut := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
 	founding := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, describe(w.nodes[1].p), w.now,
 		"copies", fmt.Sprint(w.o.copiesWanted()), "replace-after", replaceAfter)
-	founding.GetBootstrap().GetMember().Level = w.nodes[1].p.version.level
 	carryOut(founding)
 	for _, n := range w.nodes[2:] {
-		carryOut(joinOf(n.p, w.now))
+		carryOut(catalog.NewJoin(describe(n.p), nil, w.now))
 	}
 	for i := range w.o.Setup.shards {
 		if to := directory.Number(1 + i%w.o.Nodes); to != 1 {
@@ -139,8 +137,6 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 		s.Removed++
 	case e.GetRewind() != nil:
 		s.Rewinds++
-	case e.GetRaise() != nil:
-		s.Raises++
 	case e.GetRest().GetOver():
 		s.Unawaited++
 	case e.GetJoin() != nil:
@@ -155,7 +151,6 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 		}
 	}
 	checkCopies(w)
-	checkLevel(w)
 	w.arbiter.announce()
 	return r
 }
@@ -216,7 +211,7 @@ func (c *agreement) view() catalog.View {
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
 		last, ok := l.heard[catalog.Process{ID: m.ID, Incarnation: m.Incarnation}]
-		return catalog.Sign{Ago: w.now - last.at, Level: last.level}, ok
+		return catalog.Sign{Ago: w.now - last.at, MaxClusterVersion: catalog.ClusterVersion}, ok
 	}
 	return v
 }
@@ -228,7 +223,7 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 		return
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
-	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = beat{w.now, p.version.level}
+	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = beat{w.now}
 	switch says, epoch := l.arbiter.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case says == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
@@ -242,7 +237,7 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 // join is what the leader does for a process that wants to be a member, as cluster.judged does.
 func (c *agreement) join(p *process) {
 	w, n := c.w, p.node
-	e := joinOf(p, p.clock())
+	e := catalog.NewJoin(describe(p), nil, p.clock())
 	e.GetJoin().Ended = lastEnded(p)
 	for i := range w.o.Setup.shards {
 		if kept, ok := p.kept[i]; ok {
@@ -257,12 +252,8 @@ func (c *agreement) join(p *process) {
 		c.propose(c.leader.p, first, nil)
 	default:
 		c.propose(p, e, func(r catalog.Result) {
-			switch r.Refused {
-			case catalog.RewindFirst:
+			if r.Refused == catalog.RewindFirst {
 				rewind(p, r.Move)
-			case catalog.OldVersion:
-				w.Stats.TooOld++
-				p.node.crash(w.delay())
 			}
 		})
 	}

@@ -194,9 +194,7 @@ func (o *op) answer(text string, blocked bool) {
 	c.w.trace("answered %s: %v", strip(text), o)
 	switch {
 	case o.undone:
-		if c.w.Stats.Failed++; isError(text, saga.ErrOlder) {
-			c.w.Stats.Older++
-		}
+		c.w.Stats.Failed++
 	case o.unsure:
 		c.w.Stats.Unknown++
 	}

@@ -42,7 +42,6 @@
 //     package takeover (heir.go).
 //   - A member that is started anew while its old process lives (twin.go).
 //   - Planned stops by the product's catalog and standbys, also while shards move (lend.go). The next process has no disk.
-//   - Processes that say they are of an older version, which lacks commands and levels of the catalog (version.go).
 //   - Wall clocks that are set forth and back by up to an hour, and machines that stand still with all of their clocks (clocks.go). A shard's time is
 //     not checked after a jump. Reads at a machine that has just woken may be stale, and nothing else.
 //   - Partners without room, which get no copy or lose theirs.
@@ -78,7 +77,7 @@
 // In whole worlds, whenever more is safe or the catalog changes: each copy that the catalog counts has all that was ever safe; only
 // such a copy takes over, and from a process without a lease; no shard is given up. Copies get each record once, and are compared
 // with their owners by digests. Each holder has its shard. A process that
-// another one of its member succeeds has no lease. No node is sent a step that it does not know, and the catalog's level is never above that of a member.
+// another one of its member succeeds has no lease.
 // With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
 //
 // With checkpoints a copy of a disk is read at each crash, and now and then: as it is, after a loss of power, or with a flipped bit

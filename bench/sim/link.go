@@ -252,6 +252,6 @@ func protected(w *World) bool {
 		}
 	}
 	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool {
-		return a.Bare && a.Taken != 0 || a.Lender != 0 || d.Level < catalog.LevelOfWholeMoves && (a.Bare || a.To != 0)
+		return a.Bare && a.Taken != 0 || a.Lender != 0
 	})
 }

@@ -36,14 +36,6 @@ var memberKinds = []worldKind{
 	}},
 	{"frozen", 6, "Freezes Stale Takeovers Fills Moved", whole(Faults{Members: Members{Freeze: 0.1}, Move: 0.05, Lag: 0.2, Slow: 0.02, Skew: 2000})},
 	{"full", 6, "Cramped Outgrown Takeovers Fills Moved", whole(Faults{Members: Members{Full: 0.02}, Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02})},
-	{"versions", 6, "Older Raises Takeovers Lent Moved Groups Workspaces", func(seed uint64) Options {
-		o := whole(Faults{Crash: 0.3, Move: 0.02, Lag: 0.2, Slow: 0.02, Double: 0.02})(seed)
-		if o.Faults.OldLevel = uint32(1 + seed/3%4); o.Faults.OldLevel > 1 {
-			o.Faults.Rest = 0.1
-		}
-		o.Slices = seed%5 == 0
-		return o
-	}},
 	{"behind", 6, "Queued Choked Outrun LateAnswers LateHeirs LateGifts Takeovers Fills Lent Returned Moved", func(seed uint64) Options {
 		f := Faults{Members: Members{Behind: 0.1}, Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}
 		if seed%2 == 1 {

@@ -48,10 +48,9 @@ type process struct {
 
 // standing is what the catalog's leader hears of a process, and what that has from it.
 type standing struct {
-	version version
-	thawed  int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
-	beats   uint64        // heartbeats sent
-	lease   catalog.Lease // by its node's monotonic clock
+	thawed int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
+	beats  uint64        // heartbeats sent
+	lease  catalog.Lease // by its node's monotonic clock
 }
 
 // eventLoop is what drives short sagas, and who makes their calls.
@@ -85,7 +84,6 @@ func (n *node) start() {
 		moves:   make([]*move, w.o.Setup.shards),
 		reach:   reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
-	p.version = someVersion(n)
 	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
 	p.env.Pulse.Fenced = func() bool { return !p.serving() }
 	if w.o.Slices {

@@ -45,8 +45,6 @@ type Members struct {
 	Closing bool
 	// Tight gives connections limits of held output that are reached all the time (outlet.go). Also in worlds with disks.
 	Tight bool
-	// OldLevel, if not 0, is the catalog.Level of the older version that founds the cluster (version.go).
-	OldLevel uint32
 }
 
 // Options make a World.
@@ -213,13 +211,11 @@ type Lags struct{ Queued, Choked, Outrun, LateAnswers, LateHeirs, LateHolders, L
 // begun for lack of room, and those that were given up for that.
 type Strains struct{ Jumps, Freezes, Stale, Cramped, Outgrown int }
 
-// Changes count what planned stops and upgrades meet in whole worlds.
+// Changes count what planned stops meet in whole worlds.
 type Changes struct {
 	// Failures during an exchange of roles, exchanges that were called off after their proposal, copies that began with what their node had handed
 	// over, and rests that were ended without a next process.
 	Mishaps, Recalled, Adopted, Unawaited int
-	// Calls that were refused as a node lacks a command, old processes that were refused, and how often the catalog's level was raised.
-	Older, TooOld, Raises int
 }
 
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
@@ -326,8 +322,6 @@ func (w *World) ended() bool {
 	switch {
 	case w.o.Whole && w.now > w.awakeAt+healLimit && !healed(w):
 		w.fail("not all shards are open and have their copies: %+v", w.arbiter.d)
-	case w.o.Whole && w.now > w.awakeAt+healLimit && !raised(w):
-		w.fail("all nodes are of this version, and the catalog stays at level %d", w.arbiter.d.Level)
 	case w.calmedAt == 0:
 		if w.now > startTime+2*lifetime {
 			w.fail("the nodes do not come to know of each other")
@@ -398,7 +392,7 @@ func (w *World) agreed() bool {
 			return false
 		}
 	}
-	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w) && raised(w))
+	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w))
 }
 
 func (w *World) close() {

@@ -7,9 +7,6 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// levelOfAnnounced is the first Level at which a member can announce other addresses.
-const levelOfAnnounced = 4
-
 // encodeAnnounced returns nil if nothing is announced.
 func encodeAnnounced(a directory.Announced) *troupev1.CatalogAnnounced {
 	if a == (directory.Announced{}) {

@@ -123,7 +123,7 @@ func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
 		return refuse(Malformed)
 	}
 	m.Number, m.Process = 1, s.nextProcess()
-	s.clusterID, s.cluster, s.members, s.level = id, name, []Member{m}, min(e.GetMember().GetLevel(), Level)
+	s.clusterID, s.cluster, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
 	s.shards = make([]shard, shards)
 	for i := range s.shards {
 		s.shards[i].Owner, s.shards[i].Epoch, s.shards[i].Since = m.Number, 1, 1

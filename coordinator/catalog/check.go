@@ -72,7 +72,7 @@ func (s *State) checkCopies() error {
 				continue
 			}
 			switch by := s.ByNumber(c.Member); {
-			case ended || by == nil || by == m || by.Process != c.Process || by.Incarnation == 0 || by.Witness || s.level < 1 ||
+			case ended || by == nil || by == m || by.Process != c.Process || by.Incarnation == 0 || by.Witness ||
 				slices.Contains(m.Copies[:at], c):
 				return fmt.Errorf("member %d: the copy at %d makes no sense", m.Number, c.Member)
 			}

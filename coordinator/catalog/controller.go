@@ -56,8 +56,8 @@ type View struct {
 
 // Sign is what the leader knows of a process from its last heartbeat.
 type Sign struct {
-	Ago   int64  // milliseconds
-	Level uint32 // of its version, see there
+	Ago               int64  // milliseconds
+	MaxClusterVersion uint32 // the newest cluster version that the process supports
 }
 
 // Raft describes the catalog's group, as its leader sees it.

@@ -206,7 +206,7 @@ func (w *clusterWorld) view() View {
 		Sign: func(m *Member) (Sign, bool) {
 			for _, p := range w.nodes {
 				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heard > 0 {
-					return Sign{Ago: w.now - p.heard, Level: Level}, true
+					return Sign{Ago: w.now - p.heard, MaxClusterVersion: ClusterVersion}, true
 				}
 			}
 			return Sign{}, false

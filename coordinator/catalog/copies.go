@@ -9,24 +9,6 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Level is the newest kind of entries that this version carries out: 1 are those of copies, which came with the first
-// level, 2 those of rests, 3 knows witnesses, and 4 marks, functions and users. At 5 a shard that has moved is in its new owner's
-// copies at once. Versions from before are of level 0, and know none. Later levels are named where they count.
-const Level = 9
-
-// LevelOfPatches is the first one at which the logs of nodes have patches of small collections, see keyspace.Recorder.PatchFrom.
-const LevelOfPatches = 6
-
-// LevelOfRoom is the first one at which partners are asked whether they have room for a copy, which directory they have followed,
-// and what their disks lack.
-const LevelOfRoom = 7
-
-// LevelOfKept is the first one at which participants say whether they keep an outcome, see engine.Answer.Kept.
-const LevelOfKept = 9
-
-// levelOfWitnesses is the first one at which a member can be a witness.
-const levelOfWitnesses = 3
-
 // Process names a member's process.
 type Process struct {
 	ID          string // the member's
@@ -79,10 +61,7 @@ func NewTakeOver(m, heir *Member, ended bool, keys []Keys, at int64) *Entry {
 func (s *State) Copies() int {
 	text, _ := s.Setting("copies")
 	n, err := strconv.Atoi(text)
-	switch {
-	case s.level < 1:
-		return 1
-	case err != nil:
+	if err != nil {
 		return directory.DefaultCopies
 	}
 	return min(max(n, 1), directory.MaxCopies)
@@ -116,8 +95,6 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.level < 1:
-		return refuse(OldVersion)
 	case e.GetCopied() != owner.copied:
 		return refuse(StaleEpoch)
 	case owner == by || by.State == directory.Down || by.Witness:
@@ -161,8 +138,6 @@ func (s *State) copyDrop(e *troupev1.CatalogCopyDrop) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.level < 1:
-		return refuse(OldVersion)
 	case e.GetCopied() != owner.copied:
 		return refuse(StaleEpoch)
 	case owner.Rewind != 0: // what it has done since the mark must not be acknowledged

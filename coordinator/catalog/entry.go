@@ -30,7 +30,7 @@ func NewBootstrap(id, name string, shards int, m Member, at int64, settings ...s
 // describe returns what a process says of itself, which is m's and runs this version.
 func (m *Member) describe() *troupev1.CatalogMember {
 	e := m.encode()
-	e.Level = Level
+	e.MinClusterVersion, e.MaxClusterVersion = minClusterVersion, ClusterVersion
 	return e
 }
 

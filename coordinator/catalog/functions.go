@@ -8,9 +8,6 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// levelOfFunctions is the first Level with libraries of functions.
-const levelOfFunctions = 4
-
 // keptSwaps is how many swaps of libraries are remembered, so that an entry that is proposed again is accepted again.
 const keptSwaps = 64
 
@@ -31,8 +28,6 @@ func NewFunctionSwap(version, id uint64, libraries []*troupev1.CatalogLibrary) *
 func swapFunctions(s *State, e *troupev1.CatalogFunctionSwap) Result {
 	was, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
 	switch {
-	case s.level < levelOfFunctions:
-		return refuse(OldVersion)
 	case slices.Contains(swaps, e.GetId()):
 		return same()
 	case e.GetVersion() != s.functions.GetVersion():

@@ -44,7 +44,4 @@ func TestFunctionSwaps(t *testing.T) {
 			t.Errorf("%s: %v with %.20q, want %v with %q", c.what, got, codes, c.want, c.codes)
 		}
 	}
-	if s.level = levelOfFunctions - 1; apply(NewFunctionSwap(3, 8, nil)).Refused != OldVersion {
-		t.Error("accepted while older replicas would refuse it")
-	}
 }

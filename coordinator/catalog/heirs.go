@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
-	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // heirWithin is how old the last heartbeat of a process may be that is to take over from another one: of two that have
@@ -16,7 +15,7 @@ const heirWithin = 2*HeartbeatEvery + 100
 // sign returns what is known of m's process.
 func (v *View) sign(m *Member) Sign {
 	if v.Sign == nil {
-		return Sign{Level: Level}
+		return Sign{MaxClusterVersion: ClusterVersion}
 	}
 	if s, ok := v.Sign(m); ok {
 		return s
@@ -81,38 +80,4 @@ func Sick(s *State, m *Member, v View) bool {
 	}
 	heir, whole := s.Heir(m, func(by *Member) bool { return v.fresh(by) && !ends(s, by) })
 	return heir != nil && whole && others > 1
-}
-
-// NewRaise says that the processes of all members can carry out entries up to a level.
-func NewRaise(members []Member, level uint32) *Entry {
-	e := &troupev1.CatalogRaise{Level: level}
-	for i := range members {
-		e.Members = append(e.Members, members[i].process().encode())
-	}
-	return &Entry{Change: &troupev1.CatalogEntry_Raise{Raise: e}}
-}
-
-// raises allows newer kinds of entries once all members run versions that know them. What versions they have is learnt from
-// their heartbeats: versions from before would lose it from snapshots.
-func raises(s *State, v View) []Action {
-	if s.level >= Level || slices.ContainsFunc(s.members, func(m Member) bool { return v.sign(&m).Level < Level }) {
-		return nil
-	}
-	return []Action{Propose{NewRaise(s.members, Level), fmt.Sprint("all members know entries of level ", Level)}}
-}
-
-func (s *State) raise(e *troupev1.CatalogRaise) Result {
-	if len(e.GetMembers()) != len(s.members) {
-		return refuse(StalePlan)
-	}
-	for _, p := range e.GetMembers() {
-		if _, refused := s.is(p); refused != Accepted {
-			return refuse(refused)
-		}
-	}
-	if e.GetLevel() <= s.level {
-		return same()
-	}
-	s.level = e.GetLevel()
-	return changed()
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"math"
 	"strings"
 	"testing"
 
@@ -63,7 +62,7 @@ func TestTakeOvers(t *testing.T) {
 			if strings.Contains(c.silent, m.ID[:1]) {
 				ago++
 			}
-			return Sign{Ago: ago, Level: Level}, m.ID != id("d")
+			return Sign{Ago: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
 		actions := takeOvers(s, View{Sign: sign, At: 5})
 		if got := decided(s, actions); got != c.want {
@@ -139,31 +138,7 @@ func TestSick(t *testing.T) {
 	}
 }
 
-// TestRaises: entries of a new kind are allowed once all members' versions are known to have them.
-func TestRaises(t *testing.T) {
-	s, _ := founded(t, 1, "a", "b")
-	s.level = 0
-	levels := map[string]uint32{}
-	view := View{Sign: func(m *Member) (Sign, bool) {
-		level, ok := levels[m.ID[:1]]
-		return Sign{Level: level}, ok
-	}}
-	for _, c := range []struct {
-		who   string
-		level uint32
-		want  int
-	}{{"a", Level, 0}, {"b", Level - 1, 0}, {"b", math.MaxUint32, 1}} {
-		levels[c.who] = c.level
-		if got := raises(s, view); len(got) != c.want {
-			t.Errorf("%v: %v", levels, got)
-		}
-	}
-	if got := raises(s, view); s.Apply(s.applied+1, got[0].(Propose).Entry.Encode()).Epoch != s.Epoch() || s.level != Level || raises(s, view) != nil {
-		t.Errorf("level %d", s.level)
-	}
-}
-
-// TestWantedCopies: the setting counts once all versions know copies.
+// TestWantedCopies: the setting is clamped to the supported range.
 func TestWantedCopies(t *testing.T) {
 	s, apply := founded(t, 1, "a")
 	for value, want := range map[string]int{"": directory.DefaultCopies, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
@@ -171,10 +146,6 @@ func TestWantedCopies(t *testing.T) {
 		if got := s.Copies(); got != want {
 			t.Errorf("%q: %d copies", value, got)
 		}
-	}
-	apply(NewSettings("copies", "2"))
-	if s.level = 0; s.Copies() != 1 {
-		t.Error("copies that a version does not know")
 	}
 }
 

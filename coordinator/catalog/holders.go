@@ -11,19 +11,12 @@ import (
 // With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
 // without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
 
-// LevelOfHolders is the first one at which shards have holders.
-const LevelOfHolders = 4
-
-// levelOfKeptHolders is the first one at which a shard stays Bare when its last copy becomes a holder. An earlier holder may have it only in its
-// copy of the dead process, and frees that once the shard is not Bare. So only the owner can end that, by a NewCovered.
-const levelOfKeptHolders = 7
-
 type holders = [directory.MaxCopies - 1]directory.Process
 
 // shared returns the holders of a shard that heir takes over.
 func shared(s *State, p *shard, dead, heir *Member) (all holders) {
 	for i, c := range heir.Copies {
-		if s.level >= LevelOfHolders && slices.Contains(dead.Copies[:], c) && p.In(c.Process) {
+		if slices.Contains(dead.Copies[:], c) && p.In(c.Process) {
 			all[i] = c.Process
 		}
 	}
@@ -34,9 +27,11 @@ func shared(s *State, p *shard, dead, heir *Member) (all holders) {
 func hold(s *State, owner *Member, by directory.Process, has map[int]bool) (news bool) {
 	for i := range has { // the order has no effect
 		p := &s.shards[i]
-		if free := slices.Index(p.Holders[:], 0); s.level >= LevelOfHolders && !p.In(by) && free >= 0 {
+		if free := slices.Index(p.Holders[:], 0); !p.In(by) && free >= 0 {
 			p.Holders[free], news = by, true
-			p.Bare = s.level >= levelOfKeptHolders || slices.ContainsFunc(owner.Copies[:], func(c directory.Copy) bool { return c.Member != 0 && !p.In(c.Process) })
+			// The shard stays Bare until the primary proposes NewCovered, because an earlier holder may have it only in
+			// its replica of the dead process, which it frees as soon as the shard is no longer Bare.
+			p.Bare = true
 		}
 	}
 	return news

@@ -21,7 +21,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("x", n) }
 	s := &State{
 		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), cluster: long(MaxText),
-		library: library{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, level: Level,
+		library: library{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
 	copies := [directory.MaxCopies - 1]directory.Copy{}
 	for i := range copies {
@@ -87,7 +87,7 @@ func TestSettingsAreBoundedTogether(t *testing.T) {
 }
 
 func TestSettingsSwap(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+	_, apply := founded(t, 1, "a")
 	swap := func(before, after string) *Entry {
 		return NewSettingsSwap([]string{UsersSetting, before}, []string{UsersSetting, after})
 	}
@@ -106,8 +106,5 @@ func TestSettingsSwap(t *testing.T) {
 		if got := apply(c.e).Refused; got != c.want {
 			t.Errorf("entry %d: %v, want %v", i, got, c.want)
 		}
-	}
-	if s.level = levelOfSwaps - 1; apply(swap(most, "3")).Refused != OldVersion {
-		t.Error("a cluster with older nodes takes the entry")
 	}
 }

@@ -11,9 +11,6 @@ import (
 // After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog has the last
 // mark that all disks have (see coordinator/marks). If all members are down and one of them has lost its power, all logs are cut off there.
 
-// LevelOfMarks is the first one that has marks, and knows of copies on disks.
-const LevelOfMarks = 4
-
 // Mark is one moment in the logs of all processes.
 type Mark struct {
 	Number    uint64     // marks are counted
@@ -77,8 +74,6 @@ func setMark(s *State, e *troupev1.CatalogMark) Result {
 	switch {
 	case !ok:
 		return refuse(Malformed)
-	case s.level < LevelOfMarks:
-		return refuse(OldVersion)
 	case len(m.Positions) > 0 && m.Number != s.mark.Number:
 		return refuse(StaleEpoch)
 	}
@@ -166,7 +161,7 @@ func Restarted(s *State, id string, r Restart) *State {
 
 // stores tells whether the disk of a member that joins has a copy of a process's log.
 func stores(s *State, e *troupev1.CatalogJoin, of directory.Process) bool {
-	return s.level >= LevelOfMarks && slices.Contains(e.GetStored(), uint32(of))
+	return slices.Contains(e.GetStored(), uint32(of))
 }
 
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.

@@ -54,14 +54,8 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetKept()) > MaxShards {
 		return refuse(Malformed)
 	}
-	if e.GetMember().GetLevel() < s.level {
-		return refuse(OldVersion)
-	}
-	if m.Witness && s.level < levelOfWitnesses { // older replicas would give it shards
-		return refuse(OldVersion)
-	}
-	if s.level < levelOfAnnounced { // older replicas take the member without it, and all must agree
-		m.Announced = directory.Announced{}
+	if !supports(e.GetMember(), s.clusterVersion) {
+		return refuse(UnsupportedVersion)
 	}
 	known := s.ByID(m.ID)
 	if other := s.ByRaftID(m.RaftID); other != nil && other != known {

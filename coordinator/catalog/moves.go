@@ -41,10 +41,6 @@ func (s *State) move(i uint32, move uint64) (*shard, Refusal) {
 	return &s.shards[i], Accepted
 }
 
-// LevelOfWholeMoves is the first one at which a shard is never Bare by a move. Before, it was if the target's copies had changed
-// meanwhile: so it was lost if the target died before it had said that they have it.
-const LevelOfWholeMoves = 5
-
 // moveCommit makes the target the owner of the shard. It has all the data, so it does not matter whether the
 // source is still up.
 func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
@@ -55,9 +51,8 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	case s.ByNumber(p.To).State == directory.Down:
 		return refuse(UnfitTarget)
 	}
-	to := s.ByNumber(p.To)
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
-	p.Taken, p.Lender, p.Bare = 0, 0, s.level < LevelOfWholeMoves && to.copiedAtAll() && to.copied > p.MoveID
+	p.Taken, p.Lender, p.Bare = 0, 0, false
 	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID

@@ -71,17 +71,12 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 		epoch := s.shards[m.Shard].Epoch
 		c.begun = append(c.begun, begun{m.Shard, epoch, m.To, v.Now})
 		entry := NewMoveBegin(m.Shard, epoch, to.ID)
-		if s.level >= levelOfReasons {
-			entry.GetMoveBegin().Why = uint32(m.Why)
-		}
+		entry.GetMoveBegin().Why = uint32(m.Why)
 		actions = append(actions, Propose{entry,
 			fmt.Sprintf("move shard %d of epoch %d from %d to %d: %s", m.Shard, epoch, m.From, m.To, m.Why)})
 	}
 	return actions
 }
-
-// levelOfReasons is the first level at which the catalog keeps why a shard moves.
-const levelOfReasons = 4
 
 // planFor returns the moves that are worth making. Commands count once numbers and sizes are even.
 func planFor(s *State, shards []placement.Shard) []placement.Move {

@@ -13,9 +13,6 @@ import (
 // A member that is told to end, and whose disk and copies remain, rests: it lends its shards to a member that has a copy of
 // them, and gets them back when its next process is there. Meanwhile nobody takes its place.
 
-// levelOfRests is the first one whose entries are known to have rests.
-const levelOfRests = 2
-
 // NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
 // it any more.
 func NewRest(m *Member, over bool, at int64) *Entry {
@@ -37,8 +34,6 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 		return refuse(UnknownMember)
 	case m.Incarnation != e.GetProcess().GetIncarnation(): // 0, if another member has taken over from it
 		return refuse(StaleIncarnation)
-	case s.level < levelOfRests:
-		return refuse(OldVersion)
 	case m.Resting != e.GetOver():
 		return same()
 	}
@@ -49,13 +44,10 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 	return changed()
 }
 
-// levelOfEnds is the first one at which a member that ends takes nothing over.
-const levelOfEnds = 8
-
 // ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
 // in time, and lends those shards too.
 func ends(s *State, m *Member) bool {
-	return m.Resting && s.level >= levelOfEnds && s.Owned(m.Number) == 0
+	return m.Resting && s.Owned(m.Number) == 0
 }
 
 // keepLent makes shards stay where they are that a member has lent.
@@ -73,11 +65,8 @@ func handOver(s *State, e *troupev1.CatalogHandOver) Result {
 		return refuse(refused)
 	}
 	to, refused := s.is(e.GetTo())
-	switch {
-	case refused != Accepted:
+	if refused != Accepted {
 		return refuse(refused)
-	case s.level < levelOfRests:
-		return refuse(OldVersion)
 	}
 	done := 0
 	for _, k := range e.GetShards() {
@@ -155,9 +144,6 @@ func (c *Controller) rests(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// levelOfClaims is the first one at which a member must look for shards that were handed over to its last process.
-const levelOfClaims = 7
-
 // unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
 // by a Kept without epoch and move that it has looked there in vain.
 func unclaimed(s *State, m *Member, e *troupev1.CatalogJoin) bool {
@@ -169,7 +155,7 @@ func unclaimed(s *State, m *Member, e *troupev1.CatalogJoin) bool {
 	}
 	for i := range s.shards {
 		if p := &s.shards[i]; p.Owner == m.Number && p.HandedOver() && p.Bare && !has[i] && stores(s, e, p.Taken) {
-			return s.level >= levelOfClaims && m.Disk == e.GetMember().GetDisk()
+			return m.Disk == e.GetMember().GetDisk()
 		}
 	}
 	return false

@@ -15,7 +15,7 @@ func (s *State) Snapshot() []byte {
 	e := &troupev1.CatalogSnapshot{
 		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.cluster),
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused, Functions: s.functions,
-		Origin: []byte(s.origin), Recoveries: s.recoveries, Level: s.level,
+		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
 	s.processes.encode(e)
 	s.encodeLosses(e)
@@ -76,7 +76,7 @@ func (s *State) Restore(data []byte) error {
 	n := &State{
 		applied: e.GetApplied(), epoch: e.GetEpoch(), term: e.GetTerm(),
 		clusterID: string(e.GetClusterId()), cluster: string(e.GetCluster()),
-		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(), level: e.GetLevel(),
+		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(), clusterVersion: e.GetClusterVersion(),
 	}
 	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
 	if !n.processes.restore(e) {

@@ -42,8 +42,8 @@ type State struct {
 	library
 	lossLog
 	paused bool
-	// level is the newest kind of entries that the log may have: see Level. Every member's process carries them out.
-	level uint32
+	// clusterVersion is the cluster version in force. See ClusterVersion.
+	clusterVersion uint32
 }
 
 // New returns an empty catalog.
@@ -94,7 +94,7 @@ func (s *State) Directory(slots *directory.Slots, self string, leader uint64, vo
 	}
 	d := &directory.Directory{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastProcess: s.process, Former: s.former, Takeovers: s.takeovers,
-		Copies: s.Copies(), Level: s.level, Losses: s.losses,
+		Copies: s.Copies(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}
 	// A process that has failed over never runs again, so its version must not disable anything for the others.

@@ -232,7 +232,7 @@ func TestDirectory(t *testing.T) {
 		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
 		Assignments: []directory.Assignment{{Owner: 1, Epoch: 1, Since: 1}, {Owner: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
-		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, Copies: directory.DefaultCopies, Level: Level,
+		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, Copies: directory.DefaultCopies, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)

@@ -2,9 +2,6 @@ package catalog
 
 import troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 
-// levelOfSwaps is the first one that has NewSettingsSwap.
-const levelOfSwaps = 4
-
 // UsersSetting is the setting that has the cluster's users. It has a limit of its own, MaxUsersBytes.
 const UsersSetting = "acl-users"
 
@@ -26,9 +23,6 @@ func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
 }
 
 func swapSettings(s *State, e *troupev1.CatalogSettingsSwap) Result {
-	if s.level < levelOfSwaps {
-		return refuse(OldVersion)
-	}
 	if s.differs("", e.GetClaims()) == Accepted {
 		return s.set(e.GetSettings())
 	}

@@ -30,7 +30,6 @@ type play struct {
 	s     *State
 	index uint64
 	moves map[int]uint64 // the last that has begun, by shard
-	level uint32         // of the version of who is described
 }
 
 // args are the words after the command: letters of members, and name=value.
@@ -112,7 +111,6 @@ func (p *play) member(a args) Member {
 	letter := a.word(0)
 	m := someone(letter, a.number("inc", 1), a.number("raft", uint64(letter[0])))
 	m.Disk, m.Witness = a.number("disk", 0), a.number("witness", 0) == 1
-	p.level = uint32(a.number("level", Level))
 	if v, ok := a.values["host"]; ok {
 		m.Host = v
 	}
@@ -135,16 +133,13 @@ func (p *play) entry(command string, a args) *Entry {
 	judged.copied = a.number("copied", who.copied)
 	switch command {
 	case "bootstrap":
-		e := NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
-		e.GetBootstrap().Member.Level = p.level
-		return e
+		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
 	case "lead":
 		return NewLead(a.number("term", 0))
 	case "join":
 		join := NewJoin(p.member(a), a.keys(), at)
 		join.GetJoin().Ended = a.number("ended", who.Incarnation)
 		Keep(join, a.kept())
-		join.GetJoin().Member.Level = p.level
 		return join
 	case "down":
 		return NewDown(&judged, a.number("term", p.s.Term()), a.keys(), at)
@@ -179,8 +174,6 @@ func (p *play) entry(command string, a args) *Entry {
 	case "take":
 		heir := p.s.ByID(id(a.word(1)))
 		return NewTakeOver(&judged, heir, a.word(2) == "ended", a.keys(), at)
-	case "raise":
-		return NewRaise(p.s.Members(), uint32(a.number("level", 1)))
 	case "rest":
 		return NewRest(&judged, a.word(1) == "over", at)
 	case "hand":

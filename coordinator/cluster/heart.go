@@ -88,7 +88,7 @@ func (c *Cluster) sendBeat(seq uint64, stalled bool) {
 	if !st.IsLeader && addr == "" {
 		return
 	}
-	h := heartbeat{seq: seq, level: catalog.Level}
+	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
 	if hooks := c.hooks.Load(); hooks != nil {
 		h.loads, h.moves = hooks.Loads(), hooks.Moves()
 		h.stall = Stall{What: hooks.Stall().What, TimedOut: stalled}

@@ -252,7 +252,7 @@ func view(c *Cluster, st *replica.Status) catalog.View {
 		Sign: func(m *catalog.Member) (catalog.Sign, bool) {
 			s, ok := c.reports.signs[m.ID]
 			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
-			return catalog.Sign{Ago: c.now() - s.at, Level: s.level}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
+			return catalog.Sign{Ago: c.now() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
 		},
 	}
 }

@@ -114,11 +114,11 @@ func (d *decoder) end() error {
 
 // heartbeat is what a node says of itself.
 type heartbeat struct {
-	seq   uint64
-	loads []catalog.ShardLoad
-	moves []Move
-	level uint32 // see catalog.Level
-	stall Stall
+	seq               uint64
+	loads             []catalog.ShardLoad
+	moves             []Move
+	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
+	stall             Stall
 }
 
 func (h *heartbeat) encode() []byte {
@@ -133,7 +133,7 @@ func (h *heartbeat) encode() []byte {
 		b = binary.AppendUvarint(b, uint64(max(0, l.Keys)))
 		b = binary.AppendUvarint(b, uint64(max(0, l.Load)))
 	}
-	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.level))
+	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
 	for _, l := range h.loads {
 		b = binary.AppendUvarint(b, uint64(max(0, l.Work)))
 	}
@@ -148,13 +148,9 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 		h.loads = append(h.loads, catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.number(), Load: d.number()})
 	}
 	h.moves = d.moves()
-	if !d.bad && len(d.b) > 0 { // else its version is of level 0
-		h.level = uint32(d.below(1 << 16))
-	}
-	if len(d.b) > 0 { // else its version does not count commands
-		for i := range h.loads {
-			h.loads[i].Work = d.number()
-		}
+	h.maxClusterVersion = uint32(d.below(1 << 16))
+	for i := range h.loads {
+		h.loads[i].Work = d.number()
 	}
 	return h, d.end()
 }
@@ -256,9 +252,7 @@ func parseReport(b []byte) (r Report, err error) {
 	for range d.below(catalog.MaxShards + 1) {
 		r.Keys = append(r.Keys, d.number()-1)
 	}
-	if r.Moves = d.moves(); len(d.b) == 0 { // its version tells of no plan
-		return r, d.end()
-	}
+	r.Moves = d.moves()
 	for range d.below(catalog.MaxShards + 1) {
 		r.Plan = append(r.Plan, placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(), Why: placement.Reason(d.below(1 << 8))})
 	}

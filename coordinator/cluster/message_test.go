@@ -51,9 +51,6 @@ func TestBadMessages(t *testing.T) {
 	}
 	for name, parse := range parsers {
 		for n := range whole[name] {
-			if less := len(whole[name]) - n; name == "heartbeat" && (less == 1 || less == 3) || name == "report" && less == 1 {
-				continue // of an earlier version
-			}
 			if parse(whole[name][:n]) == nil {
 				t.Errorf("%s: the first %d bytes of %d were taken", name, n, len(whole[name]))
 			}

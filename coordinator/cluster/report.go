@@ -60,11 +60,11 @@ func newReports() reports { return reports{signs: map[string]sign{}, sick: map[s
 
 // sign is a member's last heartbeat.
 type sign struct {
-	incarnation uint64
-	at          int64
-	moves       []Move
-	level       uint32
-	stall       Stall
+	incarnation       uint64
+	at                int64
+	moves             []Move
+	maxClusterVersion uint32
+	stall             Stall
 }
 
 // note keeps the contents of a heartbeat. The caller holds the state's and the loads' mutexes.
@@ -77,7 +77,7 @@ func (c *Cluster) note(s *catalog.State, from transport.From, h *heartbeat) {
 	if len(c.reports.signs) > len(s.Members())+directory.MaxMembers {
 		maps.DeleteFunc(c.reports.signs, func(id string, _ sign) bool { return s.ByID(id) == nil })
 	}
-	c.reports.signs[from.ID] = sign{from.Incarnation, c.now(), h.moves, h.level, h.stall}
+	c.reports.signs[from.ID] = sign{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}
 }
 
 // Report returns what is known of all members. It asks the leader, for reportPatience at most. If that does not

@@ -89,7 +89,7 @@ func (l *leader) giveUp(ctx context.Context) bool {
 // mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
 func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
-	if d.Level < catalog.LevelOfMarks || len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
+	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
 		return false, errUnmarked
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxAge)

@@ -24,7 +24,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{d: &directory.Directory{Level: catalog.Level}, asked: func(int, Request) {}}
+	w := &world{d: &directory.Directory{}, asked: func(int, Request) {}}
 	for i := range 3 {
 		w.d.Members = append(w.d.Members, directory.Member{Process: directory.Process(i + 1), Abilities: directory.Abilities{Disk: 1}})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})

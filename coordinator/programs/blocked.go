@@ -9,7 +9,7 @@ import (
 // before it holds another type: that is written, and refused is true. Where steps travel, all are looked at in one round.
 func firstFilled(t *saga.Tx, keys [][]byte, size string) (key []byte, refused bool) {
 	cmd, together := t.Find(size), 1
-	if t.Way().Travels() {
+	if t.Way().ByMessages() {
 		together = len(keys)
 	}
 	for len(keys) > 0 {

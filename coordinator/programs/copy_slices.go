@@ -10,9 +10,6 @@ import (
 
 // imageOf returns the step that asks for the value of a key, as ~put takes it. A large collection only replies with its size.
 func imageOf(t *saga.Tx, key []byte) saga.Step {
-	if t.Way().Mixed() {
-		return saga.Step{Cmd: t.Find("~image"), Args: [][]byte{nil, key}, Key: 1}
-	}
 	return saga.Step{Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Slices.Most))}, Key: 1}
 }
 

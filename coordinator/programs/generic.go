@@ -242,7 +242,7 @@ func present(t *saga.Tx, key []byte) bool {
 // readCopy returns the value at from. With look it also tells whether the key to is there, in the database db, and then the
 // value may be missing.
 func readCopy(t *saga.Tx, from []byte, db int, to []byte, look bool) (value copied, there bool) {
-	if db != t.DB || look && !t.Way().Travels() { // an image costs its value's size, unless it saves a round
+	if db != t.DB || look && !t.Way().ByMessages() { // an image costs its value's size, unless it saves a round
 		if !present(t, from) {
 			return copied{}, false
 		}

@@ -128,7 +128,7 @@ func geosearchstore(t *saga.Tx) {
 // storePlaces stores what a search finds, or passes its error on.
 func storePlaces(t *saga.Tx, key []byte, event, step string, args [][]byte) {
 	search := searchAtOnce
-	if t.Way().Travels() {
+	if t.Way().ByMessages() {
 		search = searchSlices
 	}
 	elements, ok := search(t, step, args)

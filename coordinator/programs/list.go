@@ -65,7 +65,7 @@ func (p *listPop) args(key []byte) [][]byte {
 // try pops, or writes the error, and tells whether it has replied.
 func (p *listPop) try(t *saga.Tx) bool {
 	start, keys := len(t.Out.Buf), p.keys
-	if len(keys) > 1 && t.Way().Travels() {
+	if len(keys) > 1 && t.Way().ByMessages() {
 		key, refused := firstFilled(t, keys, "llen")
 		if key != nil {
 			t.Last(saga.Step{Cmd: t.Find(popFirstName), Args: p.args(key), Key: 1})

@@ -24,10 +24,6 @@ var readCommands = []saga.Command{{Row: &longReadRow, Run: longRead, Shares: alw
 
 func longRead(t *saga.Tx) {
 	t.Way().LeaveLoop()
-	if t.Way().Mixed() {
-		t.Into([]saga.Step{{Cmd: t.Env().Table.Lookup(t.Args[0]), Args: t.Args, Key: 1}})
-		return
-	}
 	part := reply.Writer{Proto: t.Out.Proto}
 	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
 	words := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)

@@ -42,7 +42,7 @@ var fewMembers, mostMembers = []byte("512"), []byte("16384")
 // measureSets returns the sets at keys. If steps travel, small ones are brought with the first round. ok is false, and the
 // error is written, if a key holds another type.
 func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
-	if t.Way().Travels() {
+	if t.Way().ByMessages() {
 		return askSets(t, set.Few, fewMembers, keys)
 	}
 	return askSets(t, "scard", nil, keys)
@@ -50,9 +50,6 @@ func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 
 // openSets returns the sets at keys, which will all be read, or writes the error. Those that are not large have their members.
 func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
-	if t.Way().Mixed() {
-		return askSets(t, "smembers", nil, keys)
-	}
 	return askSets(t, set.Few, mostMembers, keys)
 }
 

@@ -171,7 +171,7 @@ func zsetMax(a, b float64) float64 {
 // measure learns what the inputs are, and writes the error if one is no set. If steps travel, small inputs are brought with
 // the first round.
 func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
-	few := t.Way().Travels()
+	few := t.Way().ByMessages()
 	cmd, name := t.Find("zcard"), zcardName
 	if few {
 		cmd, name = t.Find("~zfew"), zfewName

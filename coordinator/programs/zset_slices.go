@@ -73,9 +73,6 @@ func eachSlice(t *saga.Tx, elements []zsetElement, f func(first int, slice []zse
 
 // chosenEntries returns what ZRANGESTORE selects in its source: an error or elements.
 func chosenEntries(t *saga.Tx) []byte {
-	if t.Way().Mixed() {
-		return t.Ask(t.Find("~zselect"), append([][]byte{nil}, t.Args[2:]...)...)
-	}
 	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.Most))}, t.Args[3:]...)
 	answer := t.Ask(t.Find(zset.Chosen), args...)
 	v, rest := reply.Parse(answer)

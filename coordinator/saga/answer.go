@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -158,10 +157,10 @@ func (c *Coordinator) abortedAt(l *link) {
 
 // committedAt is where a participant has committed: as it was told, or as all have decided
 // who could not reach this node for a while. If all are to keep the outcome, an answer without
-// kept is to an earlier order, and the last one may be lost. Older versions do not say kept.
+// kept is to an earlier order, and the last one may be lost.
 func (c *Coordinator) committedAt(l *link, kept bool) {
 	if c.phase == committing {
-		if kept || !c.kept || c.env.directory().Level < catalog.LevelOfKept {
+		if kept || !c.kept {
 			c.settle(l, engine.OrderCommit)
 		}
 		return

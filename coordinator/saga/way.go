@@ -25,12 +25,6 @@ func (w Way) ByMessages() bool {
 	return ok
 }
 
-// Mixed tells whether the nodes are of several versions, so that some may not know the newer steps.
-func (w Way) Mixed() bool { return w.t.env.directory().Mixed }
-
-// Travels tells whether steps may run at other nodes, and these know the steps that save round trips.
-func (w Way) Travels() bool { return w.ByMessages() && !w.Mixed() }
-
 // Scripted tells whether a script has called the command.
 func (w Way) Scripted() bool { return w.t.scripted }
 
@@ -55,5 +49,5 @@ func (w Way) Long(n int) bool {
 	}
 	w.LeaveLoop()
 	w.LeaveGroup()
-	return !w.Mixed()
+	return true
 }

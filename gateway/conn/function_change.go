@@ -196,7 +196,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		switch {
 		case err != nil:
 			r.Out.Error(libraryError(s.Server, err))
-		case version == 0: // there never were any, and older nodes cannot be asked
+		case version == 0: // there never were any
 			done(r.Out)
 		default:
 			r.AskUntil(s, nil, everywhere, func(r *session.LocalCall, _ session.Answers) { done(r.Out) })

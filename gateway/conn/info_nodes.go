@@ -21,7 +21,7 @@ func asksShards(wanted func(*section) bool) bool {
 func infoOfNodes(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	others := srv.Others()
-	if len(others) == 0 || s.Port.Cluster || srv.Fenced() || srv.Env.Where.Load().Mixed || !asksShards(wantedSections(r.Args[1:])) || len(lostShards(srv)) > 0 {
+	if len(others) == 0 || s.Port.Cluster || srv.Fenced() || !asksShards(wantedSections(r.Args[1:])) || len(lostShards(srv)) > 0 {
 		infoWith(s, r, nil)
 		return
 	}

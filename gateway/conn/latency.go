@@ -83,7 +83,7 @@ func withSpikes(s *session.Session, r *session.LocalCall, then func(r *session.L
 	})
 }
 
-// add adds what another node has answered. One of an older version knows the first event only.
+// add adds what another node has answered.
 func (all *histories) add(n []int64) {
 	for e := 0; e < len(all) && len(n) > 0; e++ {
 		all[e].Worst = max(all[e].Worst, n[0])

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -160,7 +159,7 @@ func TestHandedIsDurable(t *testing.T) {
 	p.until("the partner is in sync", p.synced)
 	p.node.Conclude(true)
 	d := *p.where.Load()
-	d.Epoch, d.Level = d.Epoch+1, catalog.Level
+	d.Epoch++
 	p.where.Advance(&d)
 	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
 	c.with(func() {
@@ -257,7 +256,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	p.until("the partner is in sync", p.synced)
 	p.node.Conclude(true)
 	d := *p.where.Load()
-	d.Epoch, d.Level = d.Epoch+1, catalog.Level
+	d.Epoch++
 	p.where.Advance(&d)
 	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
 	c.with(func() {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 )
 
@@ -158,18 +157,17 @@ func (o *partner) handOver(ctx context.Context, l *link, list []int, lent bool) 
 // followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
 // handed over to it, and must not be replaced or freed.
 func followed(ctx context.Context, o *partner, l *link) error {
-	for d := o.p.o.Where.Load(); d.Level >= catalog.LevelOfRoom; sleep(ctx, lookAgain) {
+	for d := o.p.o.Where.Load(); ; sleep(ctx, lookAgain) {
 		if epoch, err := l.askNumber(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
 			return err
 		}
 	}
-	return nil
 }
 
 // saved returns once the files of the partner's copy have all its shards, and are durable; or when wanted is false. Shards that it had
 // itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
 func saved(ctx context.Context, o *partner, l *link, wanted func() bool) error {
-	for o.p.o.Where.Load().Level >= catalog.LevelOfRoom && wanted() {
+	for wanted() {
 		asking, cancel := context.WithTimeoutCause(ctx, flushFor, errSilent)
 		left, err := l.askNumber(asking, frameUnsaved)
 		if cancel(); err != nil || left == 0 {

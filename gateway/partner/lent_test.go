@@ -12,6 +12,7 @@ func TestLentShardIsFilled(t *testing.T) {
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[0].Lender = 3
 	p.where.Advance(&d)
+	p.partner.tidy(&d)
 	p.work(1000)
 	p.owner.Follow(&d)
 	p.until("the partner is in sync", p.synced)

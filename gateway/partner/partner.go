@@ -173,7 +173,7 @@ func (o *partner) start(ctx context.Context, l *link) error {
 	o.p.mu.Lock()
 	was, back := o.p.rested[o.at.Member]
 	o.p.mu.Unlock()
-	if back = back && was != o.at.Process; back && d.Level >= catalog.LevelOfMarks {
+	if back = back && was != o.at.Process; back {
 		l.Add([]byte{frameRecall})
 	}
 	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, len(lentBy(d, o.at.Member)) > 0)

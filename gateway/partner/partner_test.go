@@ -142,6 +142,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		f(&o)
 	}
 	p.partner = New(o)
+	p.partner.tidy(d) // A link starts only after the replica has followed the primary's directory.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/replay"
@@ -88,8 +87,6 @@ func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, marg
 		return nil
 	case !o.p.o.Memory.Room(o.at.Member):
 		return errFull
-	case o.p.o.Where.Load().Level < catalog.LevelOfRoom:
-		return nil
 	}
 	need := int64(0)
 	for _, s := range shards {
@@ -138,7 +135,7 @@ func lacksRoom(o *partner) {
 
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
 func free(ctx context.Context, o *partner, l *link) {
-	if lacksRoom(o); o.p.o.Where.Load().Level >= catalog.LevelOfRoom && followed(ctx, o, l) == nil {
+	if lacksRoom(o); followed(ctx, o, l) == nil {
 		_, _ = l.ask(ctx, frameFree)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
@@ -94,7 +93,7 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 func TestLinkWaitsForTheDirectory(t *testing.T) {
 	p := newPair(t, 0)
 	d := *p.where.Load()
-	d.Epoch, d.Level = d.Epoch+1, catalog.LevelOfRoom
+	d.Epoch++
 	p.where.Advance(&d)
 	p.owner.Follow(&d)
 	p.until("there is a link", func() bool { return p.partner.copyOf(1) != nil })

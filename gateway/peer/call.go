@@ -73,7 +73,7 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 			done = true
 		}
 	}()
-	if c := &s.called; c.note == nil && s.rides.possible && s.net.Called != nil {
+	if c := &s.called; c.note == nil && s.net.Called != nil {
 		c.note = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.Called(c.list, calls) }
 	}
 	rules := saga.Rules{Gate: s.net.Gate, Ran: s.called.note}

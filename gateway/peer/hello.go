@@ -13,7 +13,7 @@ import (
 
 // protocol is the newest version of the streams that this node speaks, and leastProtocol
 // the oldest. Two nodes speak the newest that both know.
-const protocol, leastProtocol = 3, 2
+const protocol, leastProtocol = 1, 1
 
 // helloPatience is how long the two sides may take over their first words.
 const helloPatience = 2 * time.Second

@@ -9,9 +9,6 @@ import (
 // A rider is a message on a topic that travels right before a reply or an answer, on the same stream. So the node that has
 // asked hears of what a command has caused before its client has the reply.
 
-// ridersSince is the first version of the streams that has riders.
-const ridersSince = 3
-
 // Riders has messages that may travel so. Its methods are called on event loops.
 type Riders interface {
 	// Board tells that requests of a node are served now; false: nothing will ride. After true, Take returns the message
@@ -27,13 +24,12 @@ type Riders interface {
 
 // rides is what a stream that is served knows of riders.
 type rides struct {
-	possible bool   // the peer's version has them
-	boarded  Riders // while Board has said true, else nil
-	carried  bool   // the stream has had one of Riders
+	boarded Riders // while Board has said true, else nil
+	carried bool   // the stream has had one of Riders
 }
 
 func (r *rides) board(by Riders, to directory.Number) {
-	if r.possible && by != nil && by.Board(to) {
+	if by != nil && by.Board(to) {
 		r.boarded = by
 	}
 }

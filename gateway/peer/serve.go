@@ -165,7 +165,6 @@ func (s *serving) hello(f *frame) error {
 		s.from, s.lanes, s.barrier = h.number, s.net.lanesOf(h), newBarrier(len(s.net.env.Shards))
 		s.process = h.incarnation
 		s.patient.Stop()
-		s.rides.possible = f.id >= ridersSince
 	}
 	return err
 }

@@ -192,7 +192,7 @@ type NodeStatus struct {
 	Since       int64            `json:"since"`
 	Host        string           `json:"host"`
 	ClientPort  int              `json:"client_port"`
-	SlotsPort   int              `json:"slots_port"`   // of the Redis Cluster; 0: its version has none
+	SlotsPort   int              `json:"slots_port"`   // of the Redis Cluster; 0: it has none
 	ConsolePort int              `json:"console_port"` // 0 if it has no console.
 	GossipPort  int              `json:"gossip_port"`
 	ActorPort   int              `json:"actor_port"`

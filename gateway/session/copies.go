@@ -68,7 +68,7 @@ func leave(s *Session) {
 // clientOf returns what shards are to know of who sends the next command.
 func clientOf(s *Session) engine.Client {
 	who, t := engine.Client{ID: s.ID}, s.Tracking
-	who.Untouched = s.NoTouch && !s.Server.Env.Where.Load().Mixed // nodes of older versions do not know it
+	who.Untouched = s.NoTouch
 	if t != nil {
 		who.Tracks = !t.Broadcast && (!t.OptIn || s.Caching) && (!t.OptOut || !s.Caching)
 		who.NoLoop = t.NoLoop

@@ -49,7 +49,7 @@ func (f *inflight) drive(call *saga.Call) bool {
 	ticket := f.begin(call.Cmd)
 	w.driving++
 	switch {
-	case f.isSize(call.Cmd) && !f.dir.Mixed:
+	case f.isSize(call.Cmd):
 		f.looks++
 		f.size(call, ticket)
 		return true

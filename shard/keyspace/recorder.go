@@ -12,8 +12,7 @@ import (
 // Cut makes a record: so a key that a command changes ten times is in its record once. Of a large
 // value it records only the parts that have changed.
 type Recorder struct {
-	// PatchFrom, if not 0, is from how many bytes on a small collection that changes is written as a patch. All who
-	// read the records must know of these.
+	// PatchFrom, if not 0, is from how many bytes on a small collection that changes is written as a patch.
 	PatchFrom int
 
 	writer

@@ -33,7 +33,6 @@ const (
 	opExpire  = 15 // key, expiry
 	opCount   = 16 // how many elements the table has now
 	// opPatch: key, kind and form, expiry, clock of a small collection that the key has already, and what appendPatch writes.
-	// Older versions do not know it: see Recorder.PatchFrom.
 	opPatch = 17
 )
 

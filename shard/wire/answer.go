@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// committedAndKept stands for the kind of an engine.AnswerCommitted with Kept. Older versions cannot read it.
+// committedAndKept stands for the kind of an engine.AnswerCommitted with Kept.
 const committedAndKept = 0x40 | byte(engine.AnswerCommitted)
 
 // AppendAnswer appends a.

@@ -32,7 +32,6 @@ var (
 	entriesRow = internalRow(313, "~zentries", 2, command.ReadOnly, command.RO|command.Access)
 	fewRow     = internalRow(413, "~zfew", 3, command.ReadOnly, command.RO|command.Access)
 	scoresRow  = internalRow(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
-	selectRow  = internalRow(317, "~zselect", -4, command.ReadOnly, command.RO|command.Access)
 	storeRow   = internalRow(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 	partRow    = internalRow(461, Part, 4, command.ReadOnly, command.RO|command.Access)
 	chosenRow  = internalRow(462, Chosen, -5, command.ReadOnly, command.RO|command.Access)
@@ -144,10 +143,6 @@ func scores(c *engine.Ctx) {
 		c.Out.Null()
 	}
 }
-
-// selectRange (~zselect key bound bound option …) is ZRANGESTORE's first half: it
-// replies with member, score, … of what the options select, in rising order.
-func selectRange(c *engine.Ctx) { choose(c, math.MaxInt) }
 
 func chosen(c *engine.Ctx) {
 	most, _ := num.ParseInt(c.Args[2]) // a program's

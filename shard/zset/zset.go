@@ -31,7 +31,6 @@ var Commands = []engine.Command{
 	{Row: &entriesRow, Run: entries},
 	{Row: &fewRow, Run: few},
 	{Row: &scoresRow, Run: scores},
-	{Row: &selectRow, Run: selectRange},
 	{Row: &storeRow, Run: store},
 	{Row: &partRow, Run: part},
 	{Row: &chosenRow, Run: chosen},

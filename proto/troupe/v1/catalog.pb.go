@@ -2474,13 +2474,13 @@ func (x *CatalogTakeOver) GetStale() bool {
 	return false
 }
 
-// CatalogRaise: all members' processes, which are these, can carry out entries up to this level.
+// CatalogRaise puts a cluster version in force. It lists the processes of all members, each of which supports it.
 type CatalogRaise struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Level         uint32                 `protobuf:"varint,1,opt,name=level,proto3" json:"level,omitempty"`
-	Members       []*CatalogProcess      `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ClusterVersion uint32                 `protobuf:"varint,1,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
+	Members        []*CatalogProcess      `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CatalogRaise) Reset() {
@@ -2513,9 +2513,9 @@ func (*CatalogRaise) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
-func (x *CatalogRaise) GetLevel() uint32 {
+func (x *CatalogRaise) GetClusterVersion() uint32 {
 	if x != nil {
-		return x.Level
+		return x.ClusterVersion
 	}
 	return 0
 }
@@ -2809,9 +2809,9 @@ type CatalogMember struct {
 	Commands []byte `protobuf:"bytes,19,opt,name=commands,proto3" json:"commands,omitempty"`
 	// The folder with the data of its shards; 0: there is none.
 	Disk uint64 `protobuf:"varint,20,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The newest kind of entries that its process can carry out. A member's is not kept, as older versions would
-	// lose it.
-	Level uint32 `protobuf:"varint,21,opt,name=level,proto3" json:"level,omitempty"`
+	// The range of cluster versions that the process supports. Set in bootstrap and join entries, not in snapshots.
+	MinClusterVersion uint32 `protobuf:"varint,56,opt,name=min_cluster_version,json=minClusterVersion,proto3" json:"min_cluster_version,omitempty"`
+	MaxClusterVersion uint32 `protobuf:"varint,21,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
 	// Processes that have all of its log, and the index of the entry that changed them last.
 	Copies []*CatalogCopy `protobuf:"bytes,22,rep,name=copies,proto3" json:"copies,omitempty"`
 	Copied uint64         `protobuf:"varint,23,opt,name=copied,proto3" json:"copied,omitempty"`
@@ -3013,9 +3013,16 @@ func (x *CatalogMember) GetDisk() uint64 {
 	return 0
 }
 
-func (x *CatalogMember) GetLevel() uint32 {
+func (x *CatalogMember) GetMinClusterVersion() uint32 {
 	if x != nil {
-		return x.Level
+		return x.MinClusterVersion
+	}
+	return 0
+}
+
+func (x *CatalogMember) GetMaxClusterVersion() uint32 {
+	if x != nil {
+		return x.MaxClusterVersion
 	}
 	return 0
 }
@@ -3385,8 +3392,8 @@ type CatalogSnapshot struct {
 	Process uint32 `protobuf:"varint,16,opt,name=process,proto3" json:"process,omitempty"`
 	// Processes that have ended, and whose data their members still have, in the order of their ends.
 	Former []*CatalogFormer `protobuf:"bytes,17,rep,name=former,proto3" json:"former,omitempty"`
-	// Entries up to this kind may be in the log: all members can carry them out.
-	Level uint32 `protobuf:"varint,18,opt,name=level,proto3" json:"level,omitempty"`
+	// The cluster version in force.
+	ClusterVersion uint32 `protobuf:"varint,18,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	// The last takeovers, the latest last.
 	Takeovers []*CatalogTakeover `protobuf:"bytes,19,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
 	Mark      *CatalogMark       `protobuf:"bytes,40,opt,name=mark,proto3" json:"mark,omitempty"`
@@ -3553,9 +3560,9 @@ func (x *CatalogSnapshot) GetFormer() []*CatalogFormer {
 	return nil
 }
 
-func (x *CatalogSnapshot) GetLevel() uint32 {
+func (x *CatalogSnapshot) GetClusterVersion() uint32 {
 	if x != nil {
-		return x.Level
+		return x.ClusterVersion
 	}
 	return 0
 }
@@ -4043,9 +4050,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12\x16\n" +
 	"\x06silent\x18\x06 \x01(\x03R\x06silent\x12\x14\n" +
-	"\x05stale\x18\a \x01(\bR\x05stale\"Y\n" +
-	"\fCatalogRaise\x12\x14\n" +
-	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
+	"\x05stale\x18\a \x01(\bR\x05stale\"l\n" +
+	"\fCatalogRaise\x12'\n" +
+	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x123\n" +
 	"\amembers\x18\x02 \x03(\v2\x19.troupe.v1.CatalogProcessR\amembers\"f\n" +
 	"\vCatalogRest\x123\n" +
 	"\aprocess\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\aprocess\x12\x0e\n" +
@@ -4062,7 +4069,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
 	"\fCatalogOwner\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xdc\x06\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xa6\a\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4091,8 +4098,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\fconsole_port\x18\x1a \x01(\rR\vconsolePort\x12\x18\n" +
 	"\aprocess\x18\x12 \x01(\rR\aprocess\x12\x1a\n" +
 	"\bcommands\x18\x13 \x01(\fR\bcommands\x12\x12\n" +
-	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12\x14\n" +
-	"\x05level\x18\x15 \x01(\rR\x05level\x12.\n" +
+	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12.\n" +
+	"\x13min_cluster_version\x188 \x01(\rR\x11minClusterVersion\x12.\n" +
+	"\x13max_cluster_version\x18\x15 \x01(\rR\x11maxClusterVersion\x12.\n" +
 	"\x06copies\x18\x16 \x03(\v2\x16.troupe.v1.CatalogCopyR\x06copies\x12\x16\n" +
 	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12,\n" +
 	"\x05stale\x18\x1b \x03(\v2\x16.troupe.v1.CatalogCopyR\x05stale\x12\x18\n" +
@@ -4128,7 +4136,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vstale_epoch\x18\r \x01(\x04R\n" +
 	"staleEpoch\x12\x18\n" +
 	"\aholders\x18( \x03(\rR\aholders\x12\x10\n" +
-	"\x03why\x182 \x01(\rR\x03why\"\xd1\x06\n" +
+	"\x03why\x182 \x01(\rR\x03why\"\xe4\x06\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4152,8 +4160,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"recoveries\x18\x0f \x01(\rR\n" +
 	"recoveries\x12\x18\n" +
 	"\aprocess\x18\x10 \x01(\rR\aprocess\x120\n" +
-	"\x06former\x18\x11 \x03(\v2\x18.troupe.v1.CatalogFormerR\x06former\x12\x14\n" +
-	"\x05level\x18\x12 \x01(\rR\x05level\x128\n" +
+	"\x06former\x18\x11 \x03(\v2\x18.troupe.v1.CatalogFormerR\x06former\x12'\n" +
+	"\x0fcluster_version\x18\x12 \x01(\rR\x0eclusterVersion\x128\n" +
 	"\ttakeovers\x18\x13 \x03(\v2\x1a.troupe.v1.CatalogTakeoverR\ttakeovers\x12*\n" +
 	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkR\x04mark\x12.\n" +
 	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +

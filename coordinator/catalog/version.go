@@ -1,0 +1,62 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// ClusterVersion is the newest cluster version that this build supports, and the version of a cluster that it
+// bootstraps.
+//
+// The cluster version makes rolling upgrades safe. A release that adds a catalog entry, message or file format that the
+// previous release cannot read increments ClusterVersion, and uses the addition only once that version is in force
+// (see directory.Directory.ClusterVersion).
+//
+// Invariant: every member supports the version in force. A node that does not is refused when it joins or restarts,
+// and the leader raises the version only when all members support the next one. The version never decreases.
+const ClusterVersion = 1
+
+// minClusterVersion is the oldest cluster version that this build supports.
+const minClusterVersion = 1
+
+// supports reports whether the joining member supports the given cluster version.
+func supports(m *troupev1.CatalogMember, version uint32) bool {
+	return m.GetMinClusterVersion() <= version && version <= m.GetMaxClusterVersion()
+}
+
+// NewRaise returns an entry that puts a cluster version in force. The entry is refused if a member has joined, left or
+// restarted in the meantime, because a new process might not support that version.
+func NewRaise(members []Member, version uint32) *Entry {
+	e := &troupev1.CatalogRaise{ClusterVersion: version}
+	for i := range members {
+		e.Members = append(e.Members, members[i].process().encode())
+	}
+	return &Entry{Change: &troupev1.CatalogEntry_Raise{Raise: e}}
+}
+
+// raises proposes the next cluster version once the heartbeats of all members declare support for it.
+func raises(s *State, v View) []Action {
+	next := s.clusterVersion + 1
+	if slices.ContainsFunc(s.members, func(m Member) bool { return v.sign(&m).MaxClusterVersion < next }) {
+		return nil
+	}
+	return []Action{Propose{NewRaise(s.members, next), fmt.Sprint("all members support cluster version ", next)}}
+}
+
+func (s *State) raise(e *troupev1.CatalogRaise) Result {
+	if len(e.GetMembers()) != len(s.members) {
+		return refuse(StalePlan)
+	}
+	for _, p := range e.GetMembers() {
+		if _, refused := s.is(p); refused != Accepted {
+			return refuse(refused)
+		}
+	}
+	if e.GetClusterVersion() <= s.clusterVersion {
+		return same()
+	}
+	s.clusterVersion = e.GetClusterVersion()
+	return changed()
+}

@@ -1,0 +1,62 @@
+package catalog
+
+import "testing"
+
+// TestRollingUpgrade upgrades two members in turn to a release that also supports the next cluster version.
+func TestRollingUpgrade(t *testing.T) {
+	const current, next = ClusterVersion, ClusterVersion + 1
+	s, apply := founded(t, 1, "a", "b")
+	heartbeats := map[string]uint32{id("a"): current}
+	view := View{Sign: func(m *Member) (Sign, bool) {
+		version, ok := heartbeats[m.ID]
+		return Sign{MaxClusterVersion: version}, ok
+	}}
+	// start joins a new process of the named member that supports the versions from oldest to newest.
+	start := func(name string, oldest, newest uint32, want Refusal) {
+		t.Helper()
+		var previous uint64
+		if m := s.ByID(id(name)); m != nil {
+			previous = m.Incarnation
+		}
+		e := NewJoin(someone(name, previous+1, uint64(name[0])), nil, 0)
+		join := e.GetJoin()
+		join.Ended, join.Member.MinClusterVersion, join.Member.MaxClusterVersion = previous, oldest, newest
+		if got := apply(e).Refused; got != want {
+			t.Fatalf("join of %s with versions %d to %d: got %v, want %v", name, oldest, newest, got, want)
+		}
+		if want == Accepted {
+			heartbeats[id(name)] = newest
+		}
+	}
+
+	start("c", next, next, UnsupportedVersion)
+	start("a", current, next, Accepted)
+	if raises(s, view) != nil {
+		t.Fatal("raise proposed without a heartbeat from b")
+	}
+	heartbeats[id("b")] = current
+	if raises(s, view) != nil {
+		t.Fatal("raise proposed before b was upgraded")
+	}
+
+	start("b", current, next, Accepted)
+	stale := raises(s, view)[0].(Propose).Entry
+	start("b", current, current, Accepted) // A downgrade is possible until the version is raised.
+	if apply(stale).Refused == Accepted || s.clusterVersion != current {
+		t.Fatal("raise accepted after b was downgraded")
+	}
+
+	start("b", current, next, Accepted)
+	apply(raises(s, view)[0].(Propose).Entry)
+	apply(NewRaise(s.Members(), current))
+	if s.clusterVersion != next || raises(s, view) != nil {
+		t.Fatalf("cluster version is %d, want it to stay at %d", s.clusterVersion, next)
+	}
+	restored := New()
+	if err := restored.Restore(s.Snapshot()); err != nil || restored.clusterVersion != next {
+		t.Fatalf("restored cluster version %d, error %v", restored.clusterVersion, err)
+	}
+	start("b", current, current, UnsupportedVersion)
+	start("c", current, current, UnsupportedVersion)
+	start("c", next, next, Accepted)
+}
