@@ -71,7 +71,7 @@ func (h host) Do(t *engine.Task) { h.n.base.Do(t) }
 func (h host) Prefetch(id engine.SagaID, work []engine.Work) int { return h.n.base.Prefetch(id, work) }
 
 // Tell implements participant.Host.
-func (h host) Tell(a *engine.Answer) { tell(h.n, a, h.Self()) }
+func (h host) Tell(a *engine.Answer) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
 func (h host) Ask(to directory.Process, o *engine.Order) {
@@ -165,7 +165,7 @@ func (a *actors) Spawn(s Saga) { a.supervise(s) }
 
 // Log implements Base.
 func (a *actors) Log() *changelog.Log {
-	if log := a.env.Log; !changelog.Asleep(log) {
+	if log := a.env.Log; !log.Asleep() {
 		return log
 	}
 	return nil

@@ -60,13 +60,13 @@ type inTurn struct {
 // Done implements Driver.
 func (t *inTurn) Done(ticket uint64, out []byte) {
 	if n := slices.IndexFunc(t.c.members[t.i+1:], func(m member) bool { return m.driver == t.Driver }); n >= 0 {
-		defer driveInTurn(t.c, t.i+1+n) // also after a panic, as nobody else would
+		defer t.c.driveSequentially(t.i + 1 + n) // also after a panic, as nobody else would
 	}
 	t.Driver.Done(ticket, out)
 }
 
 // driveInTurn makes a client's calls of a group run by themselves, from the group's i-th on.
-func driveInTurn(c *instance, i int) {
+func (c *instance) driveSequentially(i int) {
 	m, call := c.members[i], &c.calls.Calls[i]
 	m.driver.Post(func() { c.n.Drive(&inTurn{m.driver, c, i}, m.ticket, call, m.driver.Post) })
 }

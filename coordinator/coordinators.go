@@ -95,7 +95,7 @@ func (n *Coordinators) Stir() {
 
 // Abandon unwinds the programs of all sagas, each of which has a goroutine. It is for the simulator, whose processes crash while
 // the program goes on. Nothing may use n any more.
-func Abandon(n *Coordinators) { n.each(func(c *instance) { c.coordinator.Abandon() }) }
+func (n *Coordinators) Abandon() { n.each(func(c *instance) { c.coordinator.Abandon() }) }
 
 // each calls f with all sagas that have not ended, the oldest first.
 func (n *Coordinators) each(f func(*instance)) {
@@ -124,7 +124,7 @@ func (c *instance) forget() {
 	c.n.mu.Lock()
 	offers := c.drop(c.coordinator.InDoubt())
 	c.n.mu.Unlock()
-	decline(c.n, offers)
+	c.n.declineOffers(offers)
 }
 
 // giveUp ends a coordinator that has panicked maxCrashes times. Its participants decide among
@@ -133,25 +133,25 @@ func (n *Coordinators) giveUp(c *instance) {
 	n.mu.Lock()
 	offers := c.drop(true)
 	n.mu.Unlock()
-	decline(n, offers)
+	n.declineOffers(offers)
 }
 
 // decline gives keys back that a saga was offered while it ran, and has not ended itself, so that others need not wait
 // for a reminder.
-func decline(n *Coordinators, offers []*engine.Answer) {
+func (n *Coordinators) declineOffers(offers []*engine.Answer) {
 	for _, a := range offers {
 		n.Take(a)
 	}
 }
 
 // declineEarly is decline for a saga that has its reply and has not ended. It may wait for a node that is away, and the keys must not.
-func declineEarly(c *instance) {
+func (c *instance) declineOffersEarly() {
 	c.n.mu.Lock()
 	offers := c.offers
 	c.offers = nil
 	c.n.mu.Unlock()
 	for _, a := range offers {
-		sendAway(c.n, a)
+		c.n.dismissOrphan(a)
 	}
 }
 
@@ -173,6 +173,6 @@ func (c *instance) drop(failed bool) (offers []*engine.Answer) {
 
 // leftInDoubt tells whether the participants of a saga that has ended may have been left to decide. If the list of those is full,
 // its first one stands for all that are as old. The caller holds n.mu.
-func leftInDoubt(n *Coordinators, id engine.SagaID) bool {
+func (n *Coordinators) leftInDoubt(id engine.SagaID) bool {
 	return slices.Contains(n.failed, id) || len(n.failed) == maxFailed && id <= n.failed[0]
 }

@@ -94,7 +94,7 @@ func (n *Coordinators) retire(c *instance) {
 	offers := c.drop(c.coordinator.InDoubt())
 	named := c.refs > 0
 	n.mu.Unlock()
-	decline(n, offers)
+	n.declineOffers(offers)
 	if c.of != nil {
 		c.dismiss(named)
 		return
@@ -152,7 +152,7 @@ func (c *instance) Leave() {
 		if calls := c.calls.Calls; c.of == &c.g.kinds[scripts] {
 			*c.g.unfit.of(&calls[min(len(c.calls.Ends), len(calls)-1)]) = unfitFor
 		}
-		scatter(c)
+		c.splitBatch()
 		return
 	}
 	d, ticket, call := c.driver, c.ticket, c.call

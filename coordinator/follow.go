@@ -119,7 +119,7 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	switch {
 	case a.filled:
 	case kept.Data != nil:
-		engine.Adopt(e, kept.Data, from, time.Now().UnixMilli())
+		e.Adopt(kept.Data, from, time.Now().UnixMilli())
 		if err := kept.Past.Restore(h.Index, e); err != nil {
 			n.System.Logger().Error("what a saga has prepared on a shard does not come back: it stays closed", "shard", h.Index, "error", err)
 			return
@@ -179,7 +179,7 @@ func (n *Node) leave(h *shard.Handle, e *engine.Engine, owner directory.Number, 
 	}
 	e.Close()
 	if handed && n.o.Parted != nil {
-		if ks := engine.Part(e); ks != nil {
+		if ks := e.DetachKeyspace(); ks != nil {
 			n.o.Parted(h.Index, e.Epoch(), ks)
 		}
 	}

@@ -261,7 +261,7 @@ func (c *instance) hand(out []byte) {
 	for i, m := range c.members {
 		to := c.calls.Ends[i]
 		if to == saga.Apart {
-			drive(c, i)
+			c.driveMember(i)
 			continue
 		}
 		m.driver.Done(m.ticket, out[from:to:to])
@@ -275,7 +275,7 @@ func (c *instance) hand(out []byte) {
 // also do if the node may not serve any more, as it must begin nothing then.
 func (c *instance) apart(out []byte) {
 	if saga.Undone(out) && !c.fenced {
-		scatter(c)
+		c.splitBatch()
 		return
 	}
 	for _, m := range c.members {
@@ -284,29 +284,29 @@ func (c *instance) apart(out []byte) {
 }
 
 // scatter makes each call of a group run by itself.
-func scatter(c *instance) {
+func (c *instance) splitBatch() {
 	inOrder := c.of == &c.g.kinds[repeats] || c.of == &c.g.kinds[scripts]
 	for i, m := range c.members {
 		switch {
 		case !inOrder:
-			drive(c, i)
+			c.driveMember(i)
 		case !slices.ContainsFunc(c.members[:i], func(before member) bool { return before.driver == m.driver }):
-			keep(c)
-			driveInTurn(c, i)
+			c.pin()
+			c.driveSequentially(i)
 		}
 	}
 }
 
 // keep keeps the group's memory from being used again, as its calls are in it.
-func keep(c *instance) {
+func (c *instance) pin() {
 	c.n.mu.Lock()
 	c.refs++
 	c.n.mu.Unlock()
 }
 
 // drive makes one call of a group run by itself.
-func drive(c *instance, i int) {
-	keep(c)
+func (c *instance) driveMember(i int) {
+	c.pin()
 	m, call := c.members[i], &c.calls.Calls[i]
 	m.driver.Post(func() { c.n.Drive(m.driver, m.ticket, call, m.driver.Post) })
 }

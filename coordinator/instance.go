@@ -89,7 +89,7 @@ func (c *instance) Turn(message any) {
 		m.Posted()
 	case tick:
 		if m.Tick(); m.Answered() && !m.Ended() {
-			declineEarly(c)
+			c.declineOffersEarly()
 		}
 	case fenced:
 		c.fenced = true
@@ -126,7 +126,7 @@ func (c *instance) crashed() {
 		return
 	}
 	c.n.giveUp(c)
-	saga.KeepOutcome(&c.coordinator)
+	c.coordinator.RetainOutcome()
 	c.coordinator.Abandon()
 	if !c.coordinator.Answered() {
 		out := reply.Writer{Proto: c.call.Out.Proto}

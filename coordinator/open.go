@@ -31,7 +31,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 			if !e.Closed() {
 				e.Close()
 			}
-			engine.Adopt(e, ks, changelog.Kept, time.Now().UnixMilli())
+			e.Adopt(ks, changelog.Kept, time.Now().UnixMilli())
 			countKeys(e)
 			e.Open(e.Epoch())
 			e.Settle()

@@ -121,7 +121,7 @@ func (p *Past) await(ready func()) {
 }
 
 // Outcomes returns the sagas that have committed on this node and may still be asked for.
-func Outcomes(n *Coordinators) (all []changelog.Saga) {
+func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 	n.participants.each(func(p *participant.Participants) { all = append(all, p.Outcomes()...) })
 	return all
 }
@@ -157,14 +157,14 @@ func (p *Past) Revive(n *Coordinators) {
 		for _, of := range slices.Sorted(maps.Keys(all)) {
 			all[of].Wake()
 		}
-		Unpromised(n, p.of)
+		n.AdoptWithoutVotes(p.of)
 		p.committed = nil // The participants have them now, and p stays reachable for the life of the process.
 	})
 }
 
 // Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
 // only once that log was read, by this process or an earlier one: until then a no could be against a promise.
-func Unpromised(n *Coordinators, log directory.Process) {
+func (n *Coordinators) AdoptWithoutVotes(log directory.Process) {
 	d := n.env.Where.Load()
 	for _, f := range d.Former {
 		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {

@@ -28,7 +28,7 @@ func TestTwoTakeovers(t *testing.T) {
 			t.Errorf("after the log of %d it answers for 7: %v, for 8: %v", of, answers(7), answers(8))
 		}
 	}
-	if Unpromised(r.sagas, 8); !answers(8) {
+	if r.sagas.AdoptWithoutVotes(8); !answers(8) {
 		t.Error("nobody answers for a process that an earlier one has taken over")
 	}
 }
@@ -41,7 +41,7 @@ func TestOutcomesAreThereBeforeTheShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if past.Revive(r.sagas); len(Outcomes(r.sagas)) != 1 {
-		t.Errorf("the outcomes are %v", Outcomes(r.sagas))
+	if past.Revive(r.sagas); len(r.sagas.Outcomes()) != 1 {
+		t.Errorf("the outcomes are %v", r.sagas.Outcomes())
 	}
 }

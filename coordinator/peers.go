@@ -119,10 +119,10 @@ func (n *Coordinators) Fence() {
 
 // Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
 // this node to the saga's coordinator.
-func (n *Coordinators) Answer(a *engine.Answer) { tell(n, a, n.env.Process()) }
+func (n *Coordinators) Answer(a *engine.Answer) { n.sendResponse(a, n.env.Process()) }
 
 // tell sends the answer of a process's participant to its saga's coordinator.
-func tell(n *Coordinators, a *engine.Answer, from directory.Process) {
+func (n *Coordinators) sendResponse(a *engine.Answer, from directory.Process) {
 	to := saga.ProcessOf(a.Saga)
 	if sign(a, from); to == n.env.Process() {
 		n.Take(a)
@@ -150,11 +150,11 @@ func (n *Coordinators) Take(a *engine.Answer) {
 	if n.send(a.Saga, a) || a.Kind == engine.AnswerHanded && n.wake(a) {
 		return
 	}
-	sendAway(n, a)
+	n.dismissOrphan(a)
 }
 
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
-func sendAway(n *Coordinators, a *engine.Answer) {
+func (n *Coordinators) dismissOrphan(a *engine.Answer) {
 	if m, _ := n.env.Where.Load().Heir(a.From); m != nil {
 		n.order(nil, m.Number, a.From, n.orphan(a))
 	}
@@ -189,7 +189,7 @@ func (n *Coordinators) orphan(a *engine.Answer) *engine.Order {
 	switch {
 	case a.Attempt == 0: // it has only the key that it was offered
 		o.Kind, o.Work = engine.OrderDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
-	case leftInDoubt(n, a.Saga):
+	case n.leftInDoubt(a.Saga):
 		o.Kind = engine.OrderResolve
 	case a.Kind == engine.AnswerCommitted:
 		o.Kind = engine.OrderCommit

@@ -15,7 +15,7 @@ const wakePause = 5 * time.Millisecond
 func (n *Node) WakeLog(ctx context.Context, c *Coordinators) error {
 	n.o.Log.Wake()
 	for _, h := range n.Env.Shards {
-		h.Call(engine.WakeLog)
+		h.Call((*engine.Engine).WakeLog)
 	}
 	for c.participants.own.Unlogged() {
 		select {

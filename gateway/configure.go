@@ -23,7 +23,7 @@ import (
 func (g *Gateway) configure(cfg *Config, loops int) error {
 	g.Server.SetPorts(g.at.plain.Port, g.at.slots.Port, cfg.ClusterEnabled)
 	g.Server.Ports.Secure.TLS, g.Server.Ports.Slots.TLS = g.at.TLSPort != 0, g.at.SlotsTLS
-	g.files = planFiles(g, cfg, loops)
+	g.files = g.planFileBudget(cfg, loops)
 	machine := &machine{Gateway: g, level: cfg.Level, spare: g.files.reserved()}
 	clients := machine.Clients(int64(cfg.MaxClients))
 	if clients < 1 {
@@ -110,7 +110,7 @@ func (m *machine) Apply(s *settings.Snapshot) {
 		s.Limits.FullShards = old.FullShards
 	}
 	if g.Server.Limits.Store(s.Limits); changed {
-		session.UsersChanged(g.Server)
+		g.Server.UsersChanged()
 	}
 	g.Server.Engine.Store(s.Engine)
 	g.Node.Env.Config.Store(s.Engine)
@@ -124,7 +124,7 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	}
 	g.Server.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
 	g.storage.links.in.Changed()
-	session.EvictClients(g.Server)
+	g.Server.EvictClients()
 	g.ticks.room.tell(g, false)
 }
 

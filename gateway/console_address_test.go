@@ -30,7 +30,7 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 			}
 		}
 	}
-	origin, other := "http://"+gateway.PageOf(nodes[0]).String(), "http://"+gateway.PageOf(nodes[1]).String()
+	origin, other := "http://"+nodes[0].ConsoleAddr().String(), "http://"+nodes[1].ConsoleAddr().String()
 	code, text := fetch(t, "POST", other+"/run", `{"line":"PING"}`, "Origin", origin, "Sec-Fetch-Site", "same-site")
 	if code != http.StatusOK {
 		t.Errorf("the page of one node cannot continue on the other: %d %s", code, text)

@@ -24,7 +24,7 @@ func paged(t *testing.T, pass string) (g *gateway.Gateway, base string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(g.Stop)
-	return g, "http://" + gateway.PageOf(g).String()
+	return g, "http://" + g.ConsoleAddr().String()
 }
 
 // fetch returns the status and the text of a reply.

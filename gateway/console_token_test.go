@@ -24,7 +24,7 @@ func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(g.Stop)
-		return "http://" + gateway.PageOf(g).String()
+		return "http://" + g.ConsoleAddr().String()
 	}
 	secret := auth.Generate()
 	var login struct{ Token string }

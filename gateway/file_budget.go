@@ -33,7 +33,7 @@ type fileBudget struct {
 }
 
 // planFiles returns the budget of a node whose listeners are open.
-func planFiles(g *Gateway, cfg *Config, loops int) fileBudget {
+func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 	b := fileBudget{node: nodeFiles + loops*loopFiles}
 	if g.storage.dir != "" {
 		b.node += diskFiles

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/script"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -98,7 +97,7 @@ func (k *keeper) bringFunctions(ctx context.Context) error {
 		return nil
 	}
 	if m != nil {
-		m.adoptFunctions(cluster.Functions(m.Cluster))
+		m.adoptFunctions(m.Cluster.Functions())
 	}
 	switch was := scripts.Functions(); {
 	case was.Len()+k.functions.Len() == 0, was.Version > 0 && k.g.storage.store != nil:

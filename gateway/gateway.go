@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/importer"
 	"github.com/troupedb/troupe/gateway/netloop"
-	"github.com/troupedb/troupe/gateway/partner"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/session"
@@ -213,7 +212,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	g.Server.Load("it looks for its cluster")
-	if err := startConsole(g, cfg); err != nil {
+	if err := g.startConsole(cfg); err != nil {
 		return err
 	}
 	served, err := g.enter(ctx, cfg)
@@ -257,9 +256,11 @@ func (g *Gateway) prepare(cfg *Config) error {
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
 	if cfg.Cluster != nil {
-		o.TakeOver = func(of directory.Process) *coordinator.Remains { return takeOver(g, of) }
+		o.TakeOver = func(of directory.Process) *coordinator.Remains { return g.promoteOnFailover(of) }
 		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.partners.Keep(shard, epoch, ks) }
-		o.HandedOver = func(of directory.Process, shards []int) map[int]replay.Shard { return handedOver(g, of, shards) }
+		o.HandedOver = func(of directory.Process, shards []int) map[int]replay.Shard {
+			return g.promoteOnSwitchover(of, shards)
+		}
 	}
 	if g.storage.dir != "" {
 		o.Kept = g.storage.take
@@ -282,7 +283,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.Server.Guard.Describe = conn.Describe
 	g.openStreams(cfg, tracking.Riders{Tracker: copies})
 	g.snapshots = snapshot.New(g.Server, conn.RedisVersion)
-	g.storage.links = openLinks(g)
+	g.storage.links = g.newRedisSync()
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
 	g.Server.Shutdown, g.Server.Saves = g.shutdown, g.keeper
@@ -300,7 +301,7 @@ func (g *Gateway) open(cfg *Config) error {
 		g.storage.past.Revive(g.sagas)
 	}
 	if g.member != nil {
-		startPartners(g, cfg)
+		g.startReplication(cfg)
 		g.member.run()
 		g.storage.power.recall()
 		g.shutdown.joined(g.member)
@@ -347,7 +348,7 @@ func (g *Gateway) startLoops(cfg *Config) error {
 }
 
 // startConsole serves the page for people, also while the node waits for others.
-func startConsole(g *Gateway, cfg *Config) (err error) {
+func (g *Gateway) startConsole(cfg *Config) (err error) {
 	g.Server.Samples.Said = g.logLines
 	if cfg.Console == (ConsoleConfig{}) {
 		return nil
@@ -355,7 +356,7 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 	c := console.Config{
 		Certs: g.at.certs, Bind: g.at.ownHost(cfg), Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
-		Dir:     g.storage.dir, Announce: func(channel, message string) { pubsub.Announce(g.hub, channel, message) },
+		Dir:     g.storage.dir, Announce: func(channel, message string) { g.hub.Announce(channel, message) },
 	}
 	if g.at.plain.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
 		c.Port = 0
@@ -369,7 +370,7 @@ func startConsole(g *Gateway, cfg *Config) (err error) {
 }
 
 // PageOf returns where a node's page is, nil: it has none.
-func PageOf(g *Gateway) *net.TCPAddr {
+func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 	if g.console == nil {
 		return nil
 	}
@@ -404,19 +405,19 @@ func (g *Gateway) beat(at time.Time, n int) {
 		g.Server.EachShard((*engine.Engine).Expel)
 	}
 	g.Server.Copies.Tick()
-	session.Sample(g.Server, now)
+	g.Server.Sample(now)
 	g.Node.Env.Memory.Keep(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.partners; p != nil {
 		if !g.Server.Fenced() {
-			partner.Expire(p)
+			p.Expire()
 		}
-		partner.Collect(p, tickEvery/4)
+		p.Collect(tickEvery / 4)
 		g.Server.Memory.Backlog.Store(p.Tick())
 		g.ticks.room.observe(g.Node.Env.Where.Load(), at)
 	}
 	if n%reapEvery == 0 {
-		g.storage.checkpoint(g.Node.Env.Shards, Load(g))
+		g.storage.checkpoint(g.Node.Env.Shards, g.CommandCounter())
 		g.storage.expireOutcomes()
 		g.storage.pruneSetAside(g.Node.Env.Where.Load())
 		g.Server.ReapIdle(now)

@@ -17,7 +17,7 @@ type links struct {
 }
 
 // openLinks makes them, before the streams to other nodes open.
-func openLinks(g *Gateway) links {
+func (g *Gateway) newRedisSync() links {
 	log := cmp.Or(g.log, slog.Default())
 	return links{export.New(g.Server, log, g.snapshots), importer.New(importer.Node{
 		Server: g.Server, Snapshots: g.snapshots, Log: log,

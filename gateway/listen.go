@@ -27,7 +27,7 @@ type Listening struct {
 }
 
 // ListeningOf returns where a node takes clients.
-func ListeningOf(g *Gateway) Listening { return g.at.Listening }
+func (g *Gateway) ListenInfo() Listening { return g.at.Listening }
 
 // listeners are the sockets at which clients come.
 type listeners struct {
@@ -161,7 +161,7 @@ func (l *listeners) close() {
 }
 
 // refuseClients closes all listening sockets, so that clients find another node.
-func refuseClients(g *Gateway) {
+func (g *Gateway) refuseClients() {
 	g.at.close()
 	g.driver.Refuse()
 }

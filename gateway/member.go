@@ -14,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/session"
@@ -112,7 +111,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	}
 	storage := cluster.Storage{Dir: c.Dir}
 	if g.storage.dir != "" {
-		if err := g.storage.restore(cfg.Progress, func() []changelog.Saga { return coordinator.Outcomes(g.sagas) },
+		if err := g.storage.restore(cfg.Progress, func() []changelog.Saga { return g.sagas.Outcomes() },
 			func(full bool) { session.SetDiskFull(&g.Server.Limits, full) }); err != nil {
 			l.Close()
 			return err
@@ -129,7 +128,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		},
 		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
-		System: g.Node.System, Logger: cfg.Logger, Progress: waits(g, cfg.Progress), Commands: g.Node.Table.Numbers(),
+		System: g.Node.System, Logger: cfg.Logger, Progress: g.joinProgress(cfg.Progress), Commands: g.Node.Table.Numbers(),
 		Founding: cluster.Founding{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
@@ -165,13 +164,13 @@ func founding(cfg *Config) (pairs []string) {
 type waiting struct{ cluster.Waiting }
 
 // waits lets operators see whom the node waits for, and make it go on without them. The cluster's password holds already.
-func waits(g *Gateway, tell func(string)) func(cluster.Waiting, string) {
+func (g *Gateway) joinProgress(tell func(string)) func(cluster.Waiting, string) {
 	known := false
 	return func(w cluster.Waiting, news string) {
 		if !known && w.Directory() != nil {
 			known = true
 			_ = g.Server.Config.Adopt(w.Settings()) // what it does not take, it says when it is a member
-			session.Waits(g.Server, waiting{w})
+			g.Server.SetRecoverer(waiting{w})
 		}
 		tell(news)
 	}

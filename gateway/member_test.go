@@ -112,7 +112,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 // TestFrailty: a node without a folder does not come back with its vote, so nobody is told to wait for that.
 func TestFrailty(t *testing.T) {
 	nodes, _ := members(t, 2)
-	if got := gateway.Frailty(nodes[0]); !strings.Contains(got, "cluster recover") {
+	if got := nodes[0].QuorumWarning(); !strings.Contains(got, "cluster recover") {
 		t.Error(got)
 	}
 }

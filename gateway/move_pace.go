@@ -87,7 +87,7 @@ func (v *mover) rest() {
 
 // commands returns how many commands this node has run since the last call, for clients of any node.
 func (v *mover) commands() uint64 {
-	now, before := Load(v.g)(), v.pace.seen
+	now, before := v.g.CommandCounter()(), v.pace.seen
 	v.pace.seen = now
 	return now - before
 }

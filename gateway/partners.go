@@ -21,14 +21,14 @@ import (
 )
 
 // takeOver is coordinator.Options.TakeOver.
-func takeOver(g *Gateway, of directory.Process) *coordinator.Remains {
+func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
 	found, err := g.storage.partners.Take(of)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
 	}
 	if found == nil {
 		if err == nil { // an earlier process of this node has taken it over, and its own log has the promises
-			coordinator.Unpromised(g.sagas, of)
+			g.sagas.AdoptWithoutVotes(of)
 		}
 		return nil
 	}
@@ -52,7 +52,7 @@ func takeOver(g *Gateway, of directory.Process) *coordinator.Remains {
 }
 
 // handedOver is coordinator.Options.HandedOver.
-func handedOver(g *Gateway, of directory.Process, shards []int) map[int]replay.Shard {
+func (g *Gateway) promoteOnSwitchover(of directory.Process, shards []int) map[int]replay.Shard {
 	found, err := g.storage.partners.Hand(of, shards)
 	if err != nil {
 		g.log.Error("another node has handed shards over, and this one's copy of them is of no use: they stay closed", "error", err)
@@ -62,7 +62,7 @@ func handedOver(g *Gateway, of directory.Process, shards []int) map[int]replay.S
 
 // HandOver implements partner.Catalog.
 func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool) error {
-	return cluster.HandOver(ctx, m.Cluster, to, shards, lent, func(epoch uint64) {
+	return m.Cluster.HandOver(ctx, to, shards, lent, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Where.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
 		}
@@ -85,7 +85,7 @@ func (m *member) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 }
 
 // startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
-func startPartners(g *Gateway, cfg *Config) {
+func (g *Gateway) startReplication(cfg *Config) {
 	disk := g.storage.power.join(g)
 	g.storage.partners = partner.New(partner.Options{
 		Disk:    disk,
@@ -106,13 +106,13 @@ func startPartners(g *Gateway, cfg *Config) {
 			}
 			return d
 		},
-		Load:      Load(g),
+		Load:      g.CommandCounter(),
 		Wake:      func(ctx context.Context) error { return g.Node.WakeLog(ctx, g.sagas) },
-		Outcomes:  func() []changelog.Saga { return coordinator.Outcomes(g.sagas) },
+		Outcomes:  func() []changelog.Saga { return g.sagas.Outcomes() },
 		Suspected: g.streams.Suspected,
 		Memory: partner.Memory{
-			Room:  func(n directory.Number) bool { return session.HasRoom(g.Server, n) },
-			Spare: func() int64 { return spare(g) },
+			Room:  func(n directory.Number) bool { return g.Server.HasMemory(n) },
+			Spare: func() int64 { return g.replicaHeadroom() },
 			Node:  &g.Node.Env.Memory.Memory,
 		},
 		Alone: func() bool {

@@ -114,7 +114,7 @@ func (p *power) secure(taken []*shard.Handle) {
 		h.Tell(shard.Func(func(*engine.Engine) { opened.Done() }))
 	}
 	for opened.Wait(); p.s.ctx.Err() == nil; {
-		err := persist.Secure(p.s.ctx, p.s.store, taken, Load(p.g))
+		err := persist.Secure(p.s.ctx, p.s.store, taken, p.g.CommandCounter())
 		if err == nil {
 			p.securing.Add(-1)
 			return

@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/gateway/partner"
 )
 
 // A node with a disk, whose shards have copies at others, does not leave its cluster when it is told to end: it rests. Its shards
@@ -39,8 +38,8 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 	defer cancel(nil)
 	patience := time.AfterFunc(restPatience, func() { cancel(context.DeadlineExceeded) })
 	defer patience.Stop()
-	if err := cluster.Rest(ctx, m.Cluster); errors.Is(err, cluster.ErrNobodyStays) {
-		return errors.Join(cluster.ErrKept, cluster.Depart(m.Cluster))
+	if err := m.Cluster.Rest(ctx); errors.Is(err, cluster.ErrNobodyStays) {
+		return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
 	} else if err != nil {
 		return err
 	}
@@ -49,11 +48,11 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		if len(own)+lent == 0 {
 			break
 		}
-		if cluster.Alone(m.Cluster) {
-			return errors.Join(cluster.ErrKept, cluster.Depart(m.Cluster))
+		if m.Cluster.IsLastMember() {
+			return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
 		}
 		err := errors.New("other nodes are to have shards back first")
-		if partner.Inherits(p) && time.Since(began) < heirPatience {
+		if p.FailoverPending() && time.Since(began) < heirPatience {
 			patience.Reset(restPatience)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {
@@ -67,9 +66,9 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		case <-time.After(lendAgain):
 		}
 	}
-	refuseClients(s.g)
+	s.g.refuseClients()
 	s.g.Server.Dismiss()
-	return errors.Join(errRests, cluster.Depart(m.Cluster))
+	return errors.Join(errRests, m.Cluster.AnnounceShutdown())
 }
 
 // mine returns the shards that are this node's, and how many others it has that are to go back.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -23,17 +22,17 @@ const topicRoom peer.Topic = 'R'
 var errRoom = errors.New("malformed message about a node's free memory")
 
 // hearRoom returns the listener of topicRoom.
-func hearRoom(g *Gateway) peer.Listener {
+func (g *Gateway) memoryListener() peer.Listener {
 	return func(from directory.Number, content []byte, _ func([]byte)) error {
 		if len(content)%2 != 1 || content[0] > 1 {
 			return errRoom
 		}
-		session.NoteFull(g.Server, from, content[0] == 1)
+		g.Server.ReportFull(from, content[0] == 1)
 		var shards []int
 		for b := range slices.Chunk(content[1:], 2) {
 			shards = append(shards, int(binary.LittleEndian.Uint16(b)))
 		}
-		session.NoteFullShards(g.Server, from, shards)
+		g.Server.ReportFullShards(from, shards)
 		return nil
 	}
 }
@@ -51,10 +50,10 @@ func (r *room) tell(g *Gateway, again bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, d := g.Node.Env.Memory, g.Node.Env.Where.Load()
-	full, shards := m.Over() && !m.Freeing() && !evicts(g), fullShards(g)
+	full, shards := m.Over() && !m.Freeing() && !g.canEvict(), g.fullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || again { // The periodic call also expires the reports of failed nodes.
-		session.NoteFullShards(g.Server, d.Self, shards)
+		g.Server.ReportFullShards(d.Self, shards)
 	}
 	repeated := again && (full || shards != nil)
 	if !changed && !repeated {
@@ -76,7 +75,7 @@ func (r *room) tell(g *Gateway, again bool) {
 }
 
 // fullShards returns the shards of this node that had reached data.Capacity at their last tick.
-func fullShards(g *Gateway) (shards []int) {
+func (g *Gateway) fullShards() (shards []int) {
 	for i, h := range g.Node.Env.Shards {
 		if h.Owner() == 0 && h.Engine.Utilization.Load() >= 1000 {
 			shards = append(shards, i)
@@ -86,18 +85,18 @@ func fullShards(g *Gateway) (shards []int) {
 }
 
 // evicts tells whether the node can make room.
-func evicts(g *Gateway) bool {
+func (g *Gateway) canEvict() bool {
 	return !g.Node.Env.Memory.Barren() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
 }
 
 // spare returns how many more bytes of replicas the node accepts. A node with an eviction policy evicts its own keys for
 // them, because a cache is always full and would otherwise never be replicated again. It only does so once the topology
 // has settled, because until then the shortage may be temporary.
-func spare(g *Gateway) int64 {
+func (g *Gateway) replicaHeadroom() int64 {
 	switch m := g.Node.Env.Memory; {
 	case m.Limit() == 0:
 		return math.MaxInt64
-	case evicts(g) && g.ticks.room.settled.Load():
+	case g.canEvict() && g.ticks.room.settled.Load():
 		return m.Limit() - m.Replicas.Load()
 	default:
 		return m.Limit() - m.Used()

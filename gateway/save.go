@@ -135,7 +135,7 @@ func (k *keeper) save(ctx context.Context) (saved settings.Saved, err error) {
 	}
 	defer snap.Close()
 	saved = settings.Saved{At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: k.sequence(snap)}
-	pace := dump.Pace{Load: Load(k.g)}
+	pace := dump.Pace{Load: k.g.CommandCounter()}
 	_, err = k.write(ctx, snap, saved.Sequence, true, func(keys int) {
 		k.written.Store(int64(keys))
 		pace.Rest()
@@ -209,7 +209,7 @@ func (k *keeper) Status() session.SaveStatus {
 
 // Rewrite implements session.Saves.
 func (k *keeper) Rewrite() bool {
-	return k.g.storage.rewrite(k.g.Node.Env.Shards, Load(k.g))
+	return k.g.storage.rewrite(k.g.Node.Env.Shards, k.g.CommandCounter())
 }
 
 // retryAfter is how long save points wait after a save that has failed.

@@ -87,7 +87,7 @@ func (g *Gateway) Shutdown(now bool) {
 }
 
 // Signalled is Shutdown with the options of a setting, shutdown-on-sigint or shutdown-on-sigterm.
-func Signalled(g *Gateway, setting string) {
+func (g *Gateway) ShutdownOnSignal(setting string) {
 	has := func(word string) bool { return slices.Contains(strings.Fields(g.Server.Config.Value(setting)), word) }
 	g.shutdown.Begin(session.ShutdownOptions{Now: has("now"), Save: has("save"), NoSave: has("nosave"), Force: true, Unsaved: has("force")}, nil)
 }
@@ -107,7 +107,7 @@ func (s *shutdown) depose() {
 
 // Anew tells whether a node that has ended is to start again, as another one has taken over its shards while it did not answer,
 // and returns the configuration for that: at the same addresses, and with whom it knew.
-func Anew(g *Gateway, cfg Config) (Config, bool) {
+func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 	g.shutdown.mu.Lock()
 	defer g.shutdown.mu.Unlock()
 	if !g.shutdown.deposed {
@@ -274,7 +274,7 @@ func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int
 		}
 		err = catalog.NobodyLeft
 		if m != nil && cluster.Witnessed(m.Directory()) {
-			_ = cluster.Depart(m.Cluster) // the witness waits for a new cluster then
+			_ = m.Cluster.AnnounceShutdown() // the witness waits for a new cluster then
 		}
 	}
 	return shards, err

@@ -112,7 +112,7 @@ func (c *observedCluster) awaitKeys(i int, keys []string) {
 }
 
 func (c *observedCluster) get(i int, path string) (int, string) {
-	return fetch(c.t, "GET", "http://"+gateway.PageOf(c.nodes[i]).String()+path, "")
+	return fetch(c.t, "GET", "http://"+c.nodes[i].ConsoleAddr().String()+path, "")
 }
 
 // finding returns the health finding with this name, as node i sees it, or nil.

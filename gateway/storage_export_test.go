@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/replay"
 )
@@ -16,7 +15,7 @@ func (g *Gateway) TakeCopy(of directory.Process) (*replay.State, error) {
 }
 
 // RememberedOutcomes returns the number of finished transactions that a node remembers.
-func RememberedOutcomes(g *Gateway) int { return len(coordinator.Outcomes(g.sagas)) }
+func RememberedOutcomes(g *Gateway) int { return len(g.sagas.Outcomes()) }
 
 // HasExpiredOutcomes reports whether a node has begun to expire the outcomes in its log.
 func HasExpiredOutcomes(g *Gateway) bool { return g.storage.nextExpiry.Load() != 0 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/partner"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -28,7 +27,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 		User:  func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
 		Ready: g.Server.KnowsCall, Riders: riders,
 		Called: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
-			return session.Called(g.Server, dst, calls)
+			return g.Server.EncodeScriptCalls(dst, calls)
 		},
 		Recovered: g.Server.Recovered, Fenced: g.Server.Fenced,
 		Log: func(from *directory.Member, c net.Conn) {
@@ -49,7 +48,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 	g.Server.AttachStreams(g.streams)
 	g.movers = newMovers(g)
 	g.streams.Listen(topicSave, g.keeper.hear)
-	g.streams.Listen(topicRoom, hearRoom(g))
+	g.streams.Listen(topicRoom, g.memoryListener())
 	g.sagas.SetPeers(g.streams)
 }
 
@@ -57,7 +56,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 func (g *Gateway) Follow(d *directory.Directory) {
 	before := g.Node.Env.Where.Load()
 	if p, was, is := g.storage.partners, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.Process != was.Process) {
-		partner.Sever(p)
+		p.CloseLinks()
 	}
 	if g.Node.Follow(d) {
 		g.storage.power.follow(before, d)
@@ -80,7 +79,7 @@ func (g *Gateway) Joined(number directory.Number) bool {
 
 // Load returns a function that tells how many commands the node has run, for clients of any node. Work in the background
 // makes pauses while that grows.
-func Load(g *Gateway) func() uint64 {
+func (g *Gateway) CommandCounter() func() uint64 {
 	return func() uint64 {
 		if g.streams == nil {
 			return g.Server.Stats.Commands.Load()

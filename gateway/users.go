@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/conn"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/settings"
@@ -89,7 +88,7 @@ func (c *UsersConfig) reconcile(g *Gateway) error {
 
 // SwapSettings implements session.SettingsSwapper.
 func (m *member) SwapSettings(ctx context.Context, before, after []string) (bool, error) {
-	return cluster.SwapSettings(ctx, m.Cluster, before, after)
+	return m.Cluster.SwapSettings(ctx, before, after)
 }
 
 // users returns the users that are stored, and whether they differ from the last ones.

@@ -24,19 +24,19 @@ func (s *shutdown) bow(asked context.Context, m *member) error {
 	var err error
 	if s.g.member.dir == "" {
 		err = m.Leave(ctx, false)
-	} else if err = cluster.Rest(ctx, m.Cluster); asked.Err() == nil {
-		err = errors.Join(err, cluster.Depart(m.Cluster))
+	} else if err = m.Cluster.Rest(ctx); asked.Err() == nil {
+		err = errors.Join(err, m.Cluster.AnnounceShutdown())
 	}
 	if asked.Err() != nil {
 		return err // the shutdown was aborted
 	}
-	refuseClients(s.g)
+	s.g.refuseClients()
 	s.g.Server.Dismiss()
 	return errWitness
 }
 
 // Frailty says, where a cluster has two nodes and no witness, what that means and what to do; else "".
-func Frailty(g *Gateway) string {
+func (g *Gateway) QuorumWarning() string {
 	if g.member == nil {
 		return ""
 	}

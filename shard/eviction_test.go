@@ -107,7 +107,7 @@ func (n *limited) do(words ...string) string {
 // used adds up what all shards take.
 func (n *limited) used() (sum int64) {
 	for _, h := range n.shards {
-		used, _ := engine.Weights(h.Engine)
+		used, _ := h.Engine.MemoryUsage()
 		sum += used
 	}
 	return sum

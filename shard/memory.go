@@ -114,7 +114,7 @@ func (m *Memory) freeDeleted(own *Handle) (unfinished bool) {
 	return false
 }
 
-var freeSome = Func(func(e *engine.Engine) { engine.Free(e) })
+var freeSome = Func(func(e *engine.Engine) { e.FreeDeleted() })
 
 // freeShards frees a bounded part of the deleted values in each shard that is not busy.
 func (m *Memory) freeShards(own *Handle) (freed, busy bool) {
@@ -272,18 +272,18 @@ func acquire(h *Handle, tries int) bool {
 }
 
 func (v *evictor) sample(e *engine.Engine) {
-	if v.done = engine.Free(e); !v.done {
-		engine.Sample(e, v.at, &v.pool, v.next)
+	if v.done = e.FreeDeleted(); !v.done {
+		e.SampleForEviction(v.at, &v.pool, v.next)
 	}
 }
 
 func (v *evictor) evict(e *engine.Engine) {
 	if v.timed == nil {
-		v.done = engine.Evict(e, v.victim)
+		v.done = e.Evict(v.victim)
 		return
 	}
 	began := time.Now()
-	v.done = engine.Evict(e, v.victim)
+	v.done = e.Evict(v.victim)
 	v.longest = max(v.longest, time.Since(began))
 }
 
@@ -291,7 +291,7 @@ func (v *evictor) evict(e *engine.Engine) {
 func (v *evictor) survey() bool {
 	v.Survey()
 	for i, h := range v.shards {
-		if !v.visit(i, func(e *engine.Engine) { v.done = engine.Sample(e, i, &v.pool, v.next) }, surveyTries) {
+		if !v.visit(i, func(e *engine.Engine) { v.done = e.SampleForEviction(i, &v.pool, v.next) }, surveyTries) {
 			v.done = h.Owner() == 0 && h.Engine.Evictable.Load() > 0
 		}
 		if v.done {

@@ -59,7 +59,7 @@ func (a *Prefetcher) Fetch() {
 func (a *Prefetcher) acquire() {
 	for _, h := range a.shards {
 		data.PrefetchLine(h.Mailbox)
-		engine.Prefetch(h.Engine)
+		h.Engine.PrefetchFields()
 	}
 	all := len(a.shards)
 	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.Mailbox.TryAcquire() }); len(a.shards) < all {
@@ -70,7 +70,7 @@ func (a *Prefetcher) acquire() {
 // follow goes one pointer further at a time, for all keys and shards, so that the waits for memory overlap.
 func (a *Prefetcher) follow() {
 	for _, h := range a.shards {
-		keyspace.PrefetchFields(h.Engine.KS)
+		h.Engine.KS.PrefetchFields()
 	}
 	a.tasks(1)
 	for i := range a.list {
@@ -95,7 +95,7 @@ func (a *Prefetcher) follow() {
 func (a *Prefetcher) tasks(depth int) {
 	if a.saga != 0 {
 		for _, h := range a.shards {
-			engine.PrefetchTask(h.Engine, a.saga, depth)
+			h.Engine.PrefetchTask(a.saga, depth)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (a *arbiter) changed() {
 }
 
 func (a *arbiter) announce() {
-	for _, n := range machines(a.w) {
+	for _, n := range a.w.machines() {
 		if n.p != nil {
 			a.tell(n.p, a.copyFor(n.number), a.lag())
 		}
@@ -90,7 +90,7 @@ func (a *arbiter) tell(p *process, d *directory.Directory, ms int64) {
 	a.w.after(ms, func() {
 		switch {
 		case p.dead:
-		case a.w.net.cut(0, p.number), apart(p):
+		case a.w.net.cut(0, p.number), p.isolated():
 			a.tell(p, d, a.w.between(20, 200))
 		default:
 			p.run(func() { p.follow(d) })
@@ -202,7 +202,7 @@ func (a *arbiter) move() {
 	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
-	if a.w.o.Faults.Second > 0 && catalog.LessSafe(a.real.state, a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
+	if a.w.o.Faults.Second > 0 && a.real.state.MoveReducesReplication(a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
 		return // as in the product; in other worlds no node fails before all have their copies
 	}
 	if a.real != nil {

@@ -57,7 +57,7 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	first, count, _ := ks.Origin()
 	for _, n := range slices.Compact(slots) {
 		if n >= first && n < first+count {
-			sum += keyspace.Digest(ks, n)
+			sum += ks.Digest(n)
 		}
 	}
 	return sum

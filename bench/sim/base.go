@@ -188,7 +188,7 @@ func (l links) arrived(s *stream, b []byte) {
 	if a := to.sagas.Order(parsed); a != nil {
 		b := wire.AppendAnswer(nil, a)
 		s.served.send(to, len(b), written{from, to.last()}, output{to.last(), func() {
-			p.w.net.send(to.number, p.number, func() { p.run(func() { takeAnswer(p, b) }) })
+			p.w.net.send(to.number, p.number, func() { p.run(func() { p.handleResponse(b) }) })
 		}})
 	}
 	spoil(parsed)
@@ -219,12 +219,12 @@ func (l links) Answer(to directory.Number, a *engine.Answer) bool {
 		return false
 	}
 	b := wire.AppendAnswer(nil, a)
-	l.post(s, len(b), func() { takeAnswer(s.to, b) })
+	l.post(s, len(b), func() { s.to.handleResponse(b) })
 	return true
 }
 
 // takeAnswer takes an answer that has come to a process as bytes.
-func takeAnswer(p *process, b []byte) {
+func (p *process) handleResponse(b []byte) {
 	parsed, err := wire.ParseAnswer(slices.Clone(b), p.w.o.Setup.shards)
 	if err != nil {
 		p.w.fail("an answer does not come through: %v", err)

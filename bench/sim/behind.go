@@ -46,14 +46,14 @@ type chore struct {
 }
 
 // slowDown makes a node slow for a while.
-func slowDown(n *node) {
+func (n *node) slowDown() {
 	w := n.w
 	n.slowUntil, n.pace, n.stuck = w.now+w.between(50, cutMost), w.between(2, paceMost), w.rng.IntN(stuckOneIn) == 0
 	w.trace("node %d is slow: %+v", n.number, n.strain)
 }
 
 // holdUp makes some partners of a process carry out nothing for up to so long, as their copies are about to be needed.
-func holdUp(p *process, most int64) {
+func (p *process) stallReplicas(most int64) {
 	w := p.w
 	for _, o := range p.partners {
 		if n := o.to.node; w.o.Faults.Behind > 0 && w.chance(heldUp) {
@@ -64,7 +64,7 @@ func holdUp(p *process, most int64) {
 }
 
 // slow tells whether a node is slow.
-func slow(n *node) bool { return !n.w.calm && n.w.now < n.slowUntil }
+func (n *node) isSlow() bool { return !n.w.calm && n.w.now < n.slowUntil }
 
 // busy tells whether a copy is behind. nil is not.
 func (r *replica) busy() bool { return r != nil && len(r.chores) > 0 }
@@ -75,7 +75,7 @@ func (c *chore) blocked() bool { return c.needs != nil && c.needs().busy() }
 // carryOut carries out a chore now, or later.
 func (r *replica) carryOut(c chore) {
 	w := r.at.w
-	if !r.busy() && !slow(r.at.node) && !c.blocked() {
+	if !r.busy() && !r.at.node.isSlow() && !c.blocked() {
 		c.do()
 		return
 	}
@@ -96,17 +96,17 @@ func (r *replica) carryOut(c chore) {
 // workLater carries out the next chore in its time, and so on.
 func (r *replica) workLater() {
 	ms, n := int64(1), r.at.node
-	if slow(n) {
+	if n.isSlow() {
 		ms = n.w.between(1, n.pace)
 	}
 	r.at.after(ms, func() {
-		if r.busy() && !(slow(n) && n.stuck) && !r.chores[0].blocked() {
+		if r.busy() && !(n.isSlow() && n.stuck) && !r.chores[0].blocked() {
 			r.work()
 		}
 		if r.busy() {
 			r.workLater()
 		} else {
-			checkHolders(n.w)
+			n.w.checkSurvivors()
 		}
 	})
 }
@@ -132,7 +132,7 @@ func (r *replica) drain() {
 }
 
 // await waits until a copy has carried out all that has come, or its process has ended, and counts that. It is for the coroutine of an heir.
-func await(r *replica, count *int) {
+func (r *replica) awaitApplied(count *int) {
 	p := r.at
 	if r.busy() {
 		*count++
@@ -150,12 +150,12 @@ type estate struct{ *replica }
 
 // With implements takeover.Copy.
 func (e estate) With(f func(takeover.Log)) {
-	await(e.replica, &e.at.w.Stats.LateHeirs)
+	e.replica.awaitApplied(&e.at.w.Stats.LateHeirs)
 	e.replica.With(f)
 }
 
 // End implements takeover.Copy.
 func (e estate) End() (*replay.State, error) {
-	await(e.replica, &e.at.w.Stats.LateHeirs)
+	e.replica.awaitApplied(&e.at.w.Stats.LateHeirs)
 	return e.replica.End()
 }

@@ -101,7 +101,7 @@ func (c *client) served(o *op, out string) {
 		served.undone, served.unsure = saysNothingDone(out), saysUnknown(out)
 	}
 	c.unblock()
-	outletOf(c, o.at).send(o.at, len(out), written{}, output{o.at.last(), func() { served.answer(out, false) }})
+	c.connTo(o.at).send(o.at, len(out), written{}, output{o.at.last(), func() { served.answer(out, false) }})
 }
 
 // servedAt returns the words of a pop from several lists as the shard has served it:

@@ -48,7 +48,7 @@ const (
 )
 
 // describe returns what a process says of itself.
-func describe(p *process) catalog.Member {
+func (p *process) describe() catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
 		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder()},
 	}}
@@ -60,11 +60,11 @@ func memberID(n directory.Number) string { return fmt.Sprintf("%040x", int(n)) }
 func newAgreement(w *World) *agreement {
 	c := &agreement{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	carryOut := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
-	founding := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, describe(w.nodes[1].p), w.now,
+	founding := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, w.nodes[1].p.describe(), w.now,
 		"copies", fmt.Sprint(w.o.copiesWanted()), "replace-after", replaceAfter)
 	carryOut(founding)
 	for _, n := range w.nodes[2:] {
-		carryOut(catalog.NewJoin(describe(n.p), nil, w.now))
+		carryOut(catalog.NewJoin(n.p.describe(), nil, w.now))
 	}
 	for i := range w.o.Setup.shards {
 		if to := directory.Number(1 + i%w.o.Nodes); to != 1 {
@@ -96,7 +96,7 @@ func (c *agreement) known(p *process, n directory.Number) *catalog.Member {
 
 // propose sends an entry on its way. then, if not nil, is called in the process with each result that comes back.
 func (c *agreement) propose(p *process, e *catalog.Entry, then func(catalog.Result)) {
-	if apart(p) {
+	if p.isolated() {
 		return
 	}
 	era := c.era
@@ -140,17 +140,17 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 	case e.GetRest().GetOver():
 		s.Unawaited++
 	case e.GetJoin() != nil:
-		succeeded(w, &before, r.Number)
+		w.checkSuccession(&before, r.Number)
 	case e.GetTakeOver() != nil:
 		s.Takeovers++
-		promoted(w, &before, e)
+		w.checkFailover(&before, e)
 	}
 	for i, a := range w.arbiter.d.Assignments {
 		if a.LostAt != before.Assignments[i].LostAt {
 			w.fail("the catalog gives up the data of shard %d by %v", i, e)
 		}
 	}
-	checkCopies(w)
+	w.checkInSyncReplicas()
 	w.arbiter.announce()
 	return r
 }
@@ -166,23 +166,23 @@ func (c *agreement) elect(p *process) {
 }
 
 // inTouch tells whether a process runs, and is in touch with a quorum.
-func inTouch(p *process) bool {
-	return p != nil && !p.dead && !apart(p) && p.w.now >= p.node.pausedUntil && !p.w.net.cut(0, p.number) && !p.w.net.cut(p.number, 0)
+func (p *process) reachesQuorum() bool {
+	return p != nil && !p.dead && !p.isolated() && p.w.now >= p.node.pausedUntil && !p.w.net.cut(0, p.number) && !p.w.net.cut(p.number, 0)
 }
 
 // tick lets the leader decide, or elects another one.
 func (c *agreement) tick() {
 	w := c.w
-	if !inTouch(c.leader.p) || w.o.Faults.Crash+w.o.Faults.Cut > 0 && w.chance(deposes) {
+	if !c.leader.p.reachesQuorum() || w.o.Faults.Crash+w.o.Faults.Cut > 0 && w.chance(deposes) {
 		if c.missed == 0 {
 			c.missed = w.now
 		}
 	}
-	if p := w.someNode().p; c.missed != 0 && w.now-c.missed >= w.between(electionLeast, electionMost) && inTouch(p) {
+	if p := w.someNode().p; c.missed != 0 && w.now-c.missed >= w.between(electionLeast, electionMost) && p.reachesQuorum() {
 		c.elect(p)
 	}
 	l := c.leader
-	if !inTouch(l.p) {
+	if !l.p.reachesQuorum() {
 		return
 	}
 	for _, e := range l.arbiter.Tick(c.state, &l.loads, l.p.node.monotonic(), l.p.clock()) {
@@ -193,7 +193,7 @@ func (c *agreement) tick() {
 		case catalog.Propose:
 			c.propose(l.p, a.Entry, nil)
 		case catalog.Transfer:
-			if to := w.nodes[a.RaftID].p; l.p.restsSince != 0 && inTouch(to) {
+			if to := w.nodes[a.RaftID].p; l.p.restsSince != 0 && to.reachesQuorum() {
 				c.elect(to)
 				return
 			}
@@ -206,7 +206,7 @@ func (c *agreement) view() catalog.View {
 	w, l := c.w, c.leader
 	v := catalog.View{Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)}}
 	for _, n := range w.nodes[1:] {
-		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: inTouch(n.p), Match: 1})
+		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: n.p.reachesQuorum(), Match: 1})
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
@@ -219,7 +219,7 @@ func (c *agreement) view() catalog.View {
 // heartbeat takes one of a process, and answers it.
 func (c *agreement) heartbeat(p *process, seq uint64) {
 	w, l, id := c.w, c.leader, memberID(p.number)
-	if !inTouch(l.p) || l.p.number == p.number && p.node.replaced && l.p != p { // raft never tells a process that its own member leads
+	if !l.p.reachesQuorum() || l.p.number == p.number && p.node.replaced && l.p != p { // raft never tells a process that its own member leads
 		return
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
@@ -237,8 +237,8 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 // join is what the leader does for a process that wants to be a member, as cluster.judged does.
 func (c *agreement) join(p *process) {
 	w, n := c.w, p.node
-	e := catalog.NewJoin(describe(p), nil, p.clock())
-	e.GetJoin().Ended = lastEnded(p)
+	e := catalog.NewJoin(p.describe(), nil, p.clock())
+	e.GetJoin().Ended = p.lastEnded()
 	for i := range w.o.Setup.shards {
 		if kept, ok := p.kept[i]; ok {
 			catalog.Keep(e, []directory.Kept{{Shard: i, Epoch: kept.Epoch, Move: kept.Move}})
@@ -247,13 +247,13 @@ func (c *agreement) join(p *process) {
 	catalog.Restart{Boot: n.boot, Rewound: n.rewound}.AddTo(e)
 	first := c.state.Before(e, c.view())
 	switch {
-	case first.GetRewind() == nil && catalog.Unheard(c.state, e, c.view()):
+	case first.GetRewind() == nil && c.state.MustAwaitPeers(e, c.view()):
 	case first != nil:
 		c.propose(c.leader.p, first, nil)
 	default:
 		c.propose(p, e, func(r catalog.Result) {
 			if r.Refused == catalog.RewindFirst {
-				rewind(p, r.Move)
+				p.truncateLog(r.Move)
 			}
 		})
 	}

@@ -116,7 +116,7 @@ func (c *client) begin(o *op) {
 		}
 		o.at.submit(o, c.w.call(o, info))
 	}
-	o.at.after(c.w.delay(), func() { outletOf(c, o.at).read(0, take) })
+	o.at.after(c.w.delay(), func() { c.connTo(o.at).read(0, take) })
 	c.hurry(o, c.w.now+c.w.o.Patience)
 }
 

@@ -29,7 +29,7 @@ func (n *node) monotonic() int64 { return n.w.now + (n.w.now-startTime)*n.haste/
 func (p *process) clock() int64 { return p.w.now + p.node.skew }
 
 // jump sets a node's wall clock. Its shards follow that, as the keys of a Redis do.
-func jump(n *node) {
+func (n *node) jumpClock() {
 	w := n.w
 	by := w.between(-jumpMost, jumpMost) >> w.rng.IntN(12)
 	w.Stats.Jumps++
@@ -39,7 +39,7 @@ func jump(n *node) {
 
 // freeze stops a node with all of its clocks, as when a virtual machine is stopped. It wakes with the rest of its lease, also if it was taken over
 // meanwhile. Until that is over it may answer reads with what it had: see backdate and stale. Nothing else may go wrong.
-func freeze(n *node) {
+func (n *node) freeze() {
 	ms, p := n.w.between(50, pauseMost), n.p
 	n.w.Stats.Freezes++
 	p.thawed = n.w.now + ms
@@ -52,7 +52,7 @@ func freeze(n *node) {
 
 // stale tells whether a saga has only read, and is answered by the lease with which its node has woken. What it has seen at several nodes
 // need not be of one moment.
-func stale(o *op) bool {
+func (o *op) mayBeStale() bool {
 	p, m := o.at, cmp.Or(o.group, o).moment
 	return p.w.now < p.thawed+2*catalog.LeaseTime && m != nil && !m.wrote && !o.waits
 }

@@ -38,7 +38,7 @@ type lateCommit struct {
 }
 
 // seal ends the writing of a process's log.
-func seal(p *process) {
+func (p *process) supersede() {
 	if p.image == nil {
 		p.image = p.node.disk.Copy()
 	}
@@ -72,7 +72,7 @@ func (a *arbiter) takeOver(m *directory.Member) {
 	}
 	a.w.Stats.Takeovers++
 	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.Process, m.Number)
-	seal(was)
+	was.supersede()
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.d.Assignments {
 		s := &a.d.Assignments[i]
@@ -97,7 +97,7 @@ func (a *arbiter) takeOver(m *directory.Member) {
 }
 
 // read returns what another process's log has come to.
-func read(p *process, image *disk.Memory) *replay.State {
+func (p *process) readLog(image *disk.Memory) *replay.State {
 	store, found, err := persist.Open(persist.Options{
 		FS: image.Copy(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
 	})
@@ -112,23 +112,23 @@ func read(p *process, image *disk.Memory) *replay.State {
 // adopt makes a copy the shard's data. This node's partner has it at once.
 func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
 	if s.p.w.o.Whole { // or is filled
-		engine.Adopt(s.engine, data, changelog.Taken, s.p.clock())
+		s.engine.Adopt(data, changelog.Taken, s.p.clock())
 		s.p.drive.secure(s.index)
 		return
 	}
 	s.p.log.Bring(s.index, assigned.Epoch, data)
-	engine.Adopt(s.engine, data, changelog.Kept, s.p.clock())
+	s.engine.Adopt(data, changelog.Kept, s.p.clock())
 }
 
 // remains returns what this process has of another one that it has taken over.
-func remains(p *process, of directory.Process) *coordinator.Remains {
+func (p *process) recoveredState(of directory.Process) *coordinator.Remains {
 	if r := p.taken[of]; r != nil {
 		return r
 	}
 	var found *replay.State
 	if !p.w.o.Whole {
-		found = read(p, p.w.arbiter.run[of].image)
-	} else if found = inherit(p, of); found == nil {
+		found = p.readLog(p.w.arbiter.run[of].image)
+	} else if found = p.promoteFrom(of); found == nil {
 		return nil
 	}
 	for i, a := range p.env.Where.Load().Assignments {
@@ -155,7 +155,7 @@ func remains(p *process, of directory.Process) *coordinator.Remains {
 // takeOver opens a shard with what a process of another node had; false: that had nothing.
 func (s *shardNode) takeOver(assigned *directory.Assignment) bool {
 	p := s.p
-	kept := remains(p, assigned.Taken).Take(s.index)
+	kept := p.recoveredState(assigned.Taken).Take(s.index)
 	defer kept.Past.Came(s.index)
 	if kept.Data == nil || !assigned.IsIn(kept.Kept) {
 		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.Taken, kept.Kept)

@@ -56,7 +56,7 @@ func (s *storage) open(p *process) {
 	s.promised = map[changelog.Saga]uint64{}
 	p.env.Log, s.written = log, s.log.Last()
 	if s.replicas = map[*process]*replica{}; p.w.ledger != nil {
-		s.marks = newMarks(p)
+		s.marks = p.newRecoveryNode()
 	}
 	s.drive.start()
 	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
@@ -149,7 +149,7 @@ func (s *storage) settle() {
 func (s *storage) release() {
 	if w := s.p.w; w.o.Whole {
 		s.written = s.log.Safe()
-		checkCopies(w)
+		w.checkInSyncReplicas()
 	}
 	waiting := s.waiting
 	s.waiting = nil
@@ -205,14 +205,14 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 		kept.KS.Close()
 		return false
 	}
-	engine.Adopt(s.engine, kept.KS, changelog.Kept, p.clock())
+	s.engine.Adopt(kept.KS, changelog.Kept, p.clock())
 	s.restore(p.past)
 	return true
 }
 
 // restore gives a shard its prepared sagas back.
 func (s *shardNode) restore(past *coordinator.Past) {
-	before, early := s.overdue(), endedEarly(s)
+	before, early := s.overdue(), s.earlyExpiries()
 	if err := past.Restore(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
@@ -247,8 +247,8 @@ func (s *storage) commits(t *engine.Task) {
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	switch wrote, known := s.changed[id]; {
 	case o == nil || o.moment == nil || o.attempt != t.Attempt:
-	case !known && promiser(s.p.w, id) != nil: // whoever takes over from this heir commits it too
-		was := promiser(s.p.w, id)
+	case !known && s.p.w.firstPreparer(id) != nil: // whoever takes over from this heir commits it too
+		was := s.p.w.firstPreparer(id)
 		o.moment.reads = o.waits
 		o.moment.depends(was, was.promised[id])
 	case wrote || !known:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/persist"
@@ -71,7 +70,7 @@ func newDrive(p *process, o *persist.Options) *drive {
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.files = newFiles(d)
 	o.FS, o.Driver, o.Policy, o.Segment = d.files, d, d.faults.Policy, segmentBytes
-	o.Outcomes = func() []changelog.Saga { return coordinator.Outcomes(p.sagas) }
+	o.Outcomes = func() []changelog.Saga { return p.sagas.Outcomes() }
 	if p.w.ledger != nil {
 		o.Outlast = func(ctx context.Context) error { return p.marks.Outlast(ctx) }
 	}
@@ -135,7 +134,7 @@ func (d *drive) tend() {
 	for d.stirred && d.ctx.Err() == nil {
 		due := d.due
 		d.stirred, d.due = false, false
-		persist.Tend(d.p.store, due)
+		d.p.store.Maintain(due)
 	}
 	d.tending = false
 }
@@ -147,7 +146,7 @@ func (d *drive) tick() {
 		d.files.fill(w.between(50, cutMost))
 	}
 	if d.troubled() {
-		persist.Retry(p.store)
+		p.store.RetryWrites()
 		p.release()
 	}
 	if !d.troubled() || !p.joined() {

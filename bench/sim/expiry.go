@@ -115,8 +115,8 @@ func (r *reference) expire(m *moment) {
 }
 
 // spared notes the keys that linger after all, as the prepared saga that had removed them is aborted.
-func spared(s *shardNode) {
-	if takeBack(s); len(s.doomed) == 0 {
+func (s *shardNode) restoreAbortedDeletes() {
+	if s.undoEarlyExpiries(); len(s.doomed) == 0 {
 		return
 	}
 	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.doomed, key) })
@@ -134,10 +134,10 @@ type earlyEnd struct {
 }
 
 // endedEarly returns the early ends in the data that a shard opens with, before its prepared sagas are back.
-func endedEarly(s *shardNode) (ends []earlyEnd) {
+func (s *shardNode) earlyExpiries() (ends []earlyEnd) {
 	for i := range briefs {
 		name := brief(i)
-		expiry := expiryOf(s, name)
+		expiry := s.expiryOf(name)
 		if expiry == 0 {
 			continue
 		}
@@ -154,10 +154,10 @@ func endedEarly(s *shardNode) (ends []earlyEnd) {
 }
 
 // takeBack takes early ends out of the history whose sagas were aborted: the keys are as they were, and nobody has heard otherwise.
-func takeBack(s *shardNode) {
+func (s *shardNode) undoEarlyExpiries() {
 	w := s.p.w
 	s.early = slices.DeleteFunc(s.early, func(e earlyEnd) bool {
-		back := expiryOf(s, e.gone) == e.expiry || slices.Contains(s.overdue(), e.gone)
+		back := s.expiryOf(e.gone) == e.expiry || slices.Contains(s.overdue(), e.gone)
 		if back {
 			w.history = slices.DeleteFunc(w.history, func(m *moment) bool { return m == e.moment })
 		}
@@ -166,7 +166,7 @@ func takeBack(s *shardNode) {
 }
 
 // expiryOf returns when a key of a shard ends; 0: never, or it is not there, or its time has come.
-func expiryOf(s *shardNode, name string) int64 {
+func (s *shardNode) expiryOf(name string) int64 {
 	if !slices.Contains(keysOf(s.engine, 0), name) {
 		return 0
 	}

@@ -86,7 +86,7 @@ func (f *forwarded) send() {
 			return
 		}
 		r := &engine.Request{Cmd: f.cmd, Slot: in, Key: f.cmd.KeyPos, Args: args, Now: p.clock()}
-		p.after(p.w.delay(), func() { f.run(p.shard(index), r, outletOf(f.op.client, p), f.end) })
+		p.after(p.w.delay(), func() { f.run(p.shard(index), r, f.op.client.connTo(p), f.end) })
 		return
 	}
 	if p.down(assigned.Owner) {
@@ -172,7 +172,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(te
 		}
 		m := w.happened(o)
 		m.sure = true
-		backdate(s, o)
+		s.backdate(o)
 		answer(m)
 	}
 	s.take(func() {
@@ -194,7 +194,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(te
 		case r.Refused:
 			refused()
 		default:
-			backdate(s, o)
+			s.backdate(o)
 			answer(o.moment)
 		}
 	})

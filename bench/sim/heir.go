@@ -26,15 +26,15 @@ type heir struct {
 }
 
 // takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
-func takeOverAll(p *process, before, d *directory.Directory, then func()) {
+func (p *process) promoteAll(before, d *directory.Directory, then func()) {
 	h := &p.heir
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		if h.yield = yield; p.w.o.Whole {
-			exchanged(p, before, d)
+			p.applySwitchovers(before, d)
 		}
 		for _, f := range d.Former {
 			if f.Member == p.number && f.Log != 0 && !p.dead {
-				remains(p, f.Log)
+				p.recoveredState(f.Log)
 			}
 		}
 	})
@@ -45,7 +45,7 @@ func takeOverAll(p *process, before, d *directory.Directory, then func()) {
 		later := h.later
 		*h = heir{}
 		then()
-		freeCopies(p)
+		p.freeReplicas()
 		for _, d := range later {
 			p.follow(d)
 		}
@@ -54,7 +54,7 @@ func takeOverAll(p *process, before, d *directory.Directory, then func()) {
 }
 
 // abdicate is what a process does that hears of its own takeover, as gateway.Follow does: it ends its links, and closes its shards, which its log says.
-func abdicate(p *process) {
+func (p *process) stepDown() {
 	p.w.Stats.Abdicated++
 	for _, o := range p.partners {
 		o.broken = true
@@ -68,7 +68,7 @@ func abdicate(p *process) {
 }
 
 // freeCopies frees the copies of processes that have ended, unless the product keeps them.
-func freeCopies(p *process) {
+func (p *process) freeReplicas() {
 	d := p.env.Where.Load()
 	for of, was := range p.w.arbiter.run { // the order has no effect
 		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
@@ -79,7 +79,7 @@ func freeCopies(p *process) {
 
 // inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
 // earlier process of the heir's node has taken it over.
-func inherit(p *process, of directory.Process) *replay.State {
+func (p *process) promoteFrom(of directory.Process) *replay.State {
 	w, links := p.w, takeover.Links{}
 	r := p.replicas[w.arbiter.run[of]]
 	if r == nil || !r.Freeze() {
@@ -138,7 +138,7 @@ func (r *replica) cut() {
 }
 
 // promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
-func promiser(w *World, id changelog.Saga) *process {
+func (w *World) firstPreparer(id changelog.Saga) *process {
 	for n := directory.Process(1); n <= w.arbiter.d.LastProcess; n++ {
 		if p := w.arbiter.run[n]; p != nil && p.cut != nil && p.promised[id] != 0 {
 			return p
@@ -149,7 +149,7 @@ func promiser(w *World, id changelog.Saga) *process {
 
 // backdate is for a call that has just run on a shard. If that was taken over meanwhile, as its process stood still, the call has seen the shard
 // as it was then. So that is its moment, if it had begun by then, or the process was frozen.
-func backdate(s *shardNode, o *op) {
+func (s *shardNode) backdate(o *op) {
 	w := s.p.w
 	if !s.p.deposed {
 		return
@@ -247,7 +247,7 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 		}
 		over()
 	})
-	sharing(w, p)
+	w.onShareRequest(p)
 	if !p.heir.yield(struct{}{}) {
 		return takeover.Share{}, false
 	}
@@ -259,7 +259,7 @@ func (h holder) End() { h.l.broken = true }
 
 // checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
 // answers for. A copy that is behind is looked at once it has carried out all.
-func checkHolders(w *World) {
+func (w *World) checkSurvivors() {
 	d := &w.arbiter.d
 	for i, a := range d.Assignments {
 		for _, h := range a.Holders {

@@ -107,7 +107,7 @@ func (j *jobs) poll(ctx context.Context, most time.Duration, done func() bool) (
 }
 
 // Last implements marks.Catalog.
-func (j *jobs) Last() catalog.Mark { return catalog.LastMark(j.p.w.arbiter.real.state) }
+func (j *jobs) Last() catalog.Mark { return j.p.w.arbiter.real.state.LastRecoveryPoint() }
 
 // Set implements marks.Catalog.
 func (j *jobs) Set(ctx context.Context, next catalog.Mark) error {

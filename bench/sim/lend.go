@@ -54,7 +54,7 @@ const (
 )
 
 // beginRest tells a node to end.
-func beginRest(w *World) {
+func (w *World) beginGracefulRestart() {
 	if n := w.someNode(); n.mayFail() {
 		w.trace("node %d is to rest", n.number)
 		n.p.restsSince = w.now
@@ -62,7 +62,7 @@ func beginRest(w *World) {
 }
 
 // tendRest is the tick of a process's planned stop, and of its exchange.
-func tendRest(p *process) {
+func (p *process) tickGracefulRestart() {
 	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
 	own, over := lentBy(d, 0), w.now-p.restsSince > restPatience
 	switch {
@@ -70,7 +70,7 @@ func tendRest(p *process) {
 	case p.gift != nil:
 		p.gift.tick(p)
 	case p.restsSince == 0:
-		giveBack(p)
+		p.switchBack()
 	case over && !d.Me().Resting:
 		p.restsSince = 0
 	case over || !d.Me().Resting:
@@ -81,19 +81,19 @@ func tendRest(p *process) {
 	case c.leader.p == p && w.o.Nodes > 2:
 	case len(own) > 0:
 		if i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.inSync && d.Member(o.at.Member).Takes() }); i >= 0 {
-			give(p.partners[i], own, true)
+			p.partners[i].startSwitchover(own, true)
 		}
-	case spare(p) && w.calm:
+	case p.mayStop() && w.calm:
 		p.node.crash(w.delay())
-	case spare(p):
+	case p.mayStop():
 		p.node.crash(w.between(50, 2*downMost))
 	}
 }
 
 // spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
-func spare(p *process) bool {
+func (p *process) mayStop() bool {
 	return p.w.arbiter.d.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *partner) bool {
-		return o.gates && (!o.inSync || o.silent() || !inTouch(o.to) || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
+		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
 	})
 }
 
@@ -108,7 +108,7 @@ func lentBy(d *directory.Directory, lender directory.Number) (all []directory.Ke
 }
 
 // tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
-func tendGuests(p *process, wanted []directory.Number) {
+func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 	d := p.env.Where.Load()
 	for _, m := range d.Members {
 		at, to := directory.Copy{Member: m.Number, Process: m.Process}, p.stream(m.Number)
@@ -129,12 +129,12 @@ func (o *partner) gets(a *directory.Assignment) bool {
 }
 
 // giveBack gives shards back to a member that has lent them, once it has copies of them.
-func giveBack(p *process) {
+func (p *process) switchBack() {
 	d := p.env.Where.Load()
 	for _, o := range p.partners {
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
 		if len(lent) > 0 && m.Process == o.at.Process && m.State == directory.Up && (o.inSync || o.guest) && !o.leaves && has(o.has, lent) {
-			give(o, lent, false)
+			o.startSwitchover(lent, false)
 			return
 		}
 	}
@@ -146,7 +146,7 @@ func has(epochs map[int]uint64, shards []directory.Kept) bool {
 }
 
 // give begins an exchange of roles.
-func give(o *partner, shards []directory.Kept, lent bool) {
+func (o *partner) startSwitchover(shards []directory.Kept, lent bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
 	p.gift = &gift{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}
@@ -160,10 +160,10 @@ func give(o *partner, shards []directory.Kept, lent bool) {
 		case w.calm || p.dead || o.to.dead:
 		case victim == p:
 			w.Stats.Mishaps++
-			knock(p.node, lent && spare(p))
+			p.node.crashOrPause(lent && p.mayStop())
 		default:
 			w.Stats.Mishaps++
-			knock(victim.node, false)
+			victim.node.crashOrPause(false)
 		}
 	})
 }
@@ -197,7 +197,7 @@ func (g *gift) tick(p *process) {
 		})
 	case g.step == agreed && p.log.Safe() >= g.safe:
 		g.step, g.until = proposing, 0
-		holdUp(p, giftMost)
+		p.stallReplicas(giftMost)
 		g.tick(p)
 	case g.step == proposing && w.now >= g.until && g.until != 0: // the outcome is unknown, or it was refused
 		g.step = recalling
@@ -223,14 +223,14 @@ func (g *gift) tick(p *process) {
 }
 
 // exchanged closes the shards that a process has handed over by a new directory, and keeps their data. It takes those that it was handed out of its copies.
-func exchanged(p *process, before, d *directory.Directory) {
+func (p *process) applySwitchovers(before, d *directory.Directory) {
 	for i, a := range d.Assignments {
 		switch {
 		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
 		case a.Taken == d.Me().Process && before.Mine(i):
 			s := p.shard(i)
 			s.engine.Close()
-			if ks := engine.Part(s.engine); ks != nil {
+			if ks := s.engine.DetachKeyspace(); ks != nil {
 				keep(&p.parted, i, replay.Shard{Epoch: s.engine.Epoch(), KS: ks})
 			}
 			s.engine.EndExport(false)
@@ -238,7 +238,7 @@ func exchanged(p *process, before, d *directory.Directory) {
 		case a.Owner == p.number:
 			r := p.replicas[p.w.arbiter.run[a.Taken]]
 			if r.busy() {
-				if await(r, &p.w.Stats.LateGifts); p.dead {
+				if r.awaitApplied(&p.w.Stats.LateGifts); p.dead {
 					return
 				}
 			}

@@ -205,7 +205,7 @@ func (r *replica) end() *replay.State {
 
 // promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
 // that cannot serve.
-func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
+func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
 	s := w.arbiter.real.state
 	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
 	was := w.arbiter.run[dead.Process]
@@ -215,7 +215,7 @@ func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
 	if was == nil {
 		return // it has ended before it knew that it was a member
 	}
-	named(w, was, w.arbiter.run[heir.Process])
+	w.onPromotion(was, w.arbiter.run[heir.Process])
 	if !was.dead && was.node.replaced {
 		w.Stats.Outlived++
 	}
@@ -225,7 +225,7 @@ func promoted(w *World, before *directory.Directory, e *catalog.Entry) {
 }
 
 // checkCopies checks the invariant on which all hangs: each copy that the catalog counts has the log as far as it was ever safe.
-func checkCopies(w *World) {
+func (w *World) checkInSyncReplicas() {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		for _, c := range m.Copies {
@@ -238,11 +238,11 @@ func checkCopies(w *World) {
 			}
 		}
 	}
-	checkHolders(w)
+	w.checkSurvivors()
 }
 
 // protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail, or with three copies any two.
-func protected(w *World) bool {
+func (w *World) fullyReplicated() bool {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p

@@ -1,10 +1,11 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
-	"slices"
 )
 
 // Without copies and disks a coordinator's node may be lost with its own half of a saga, which was prepared. Another participant may
@@ -70,7 +71,7 @@ func (r *reference) exchange(index int, keys []stored) (had []stored) {
 
 // postpone is for a saga that commits as a participant was lost which never got its order, and counts as a yes. The others have kept their locks
 // until then, so its moment is just before that loss.
-func postpone(w *World, o *op) {
+func (w *World) postponeUntilLoss(o *op) {
 	if !o.unsure || w.o.Disks || w.o.Copies {
 		return
 	}

@@ -26,7 +26,7 @@ func (n *network) send(from, to directory.Number, deliver func()) {
 	if from != 0 && to != 0 && from != to {
 		if w.crossed++; w.crossed == w.o.CutAt {
 			w.Stats.Cuts++
-			n.sever([][2]directory.Number{{from, to}, {to, from}}, cutFor(w))
+			n.sever([][2]directory.Number{{from, to}, {to, from}}, w.cutDuration())
 		}
 	}
 	copies := 1
@@ -115,30 +115,30 @@ func (w *World) strike() {
 		w.arbiter.move()
 	}
 	if w.chance(f.Rest) {
-		rest(w)
+		w.gracefulRestart()
 	}
 	if w.chance(f.Blackout) {
-		blackout(w)
+		w.blackout()
 	}
 	if w.chance(f.Second) {
-		strikeTwice(w)
+		w.startDoubleFailure()
 	}
 	if w.chance(f.Twin) {
-		replace(w)
+		w.startDuplicate()
 	}
 	if w.chance(f.Jump) {
-		jump(w.someNode())
+		w.someNode().jumpClock()
 	}
 	if w.chance(f.Freeze) {
 		if n := w.someNode(); n.mayFail() {
-			freeze(n)
+			n.freeze()
 		}
 	}
 	if w.chance(f.Full) {
 		w.someNode().fullUntil = w.now + w.between(50, cutMost)
 	}
 	if w.chance(f.Behind) {
-		slowDown(w.someNode())
+		w.someNode().slowDown()
 	}
 }
 
@@ -203,7 +203,7 @@ func (n *node) mayFail() bool {
 		return true
 	}
 	if n.w.o.Whole { // the next may fail as soon as the last one's shards have copies again
-		return healed(n.w) && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool { return !inTouch(o.p) || !o.p.lease.Valid(o.monotonic()+catalog.LeaseTime/2) })
+		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool { return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseTime/2) })
 	}
 	for _, o := range n.w.nodes[1:] {
 		if o != n && n.w.now < o.illUntil {

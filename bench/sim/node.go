@@ -115,7 +115,7 @@ func (n *node) start() {
 	})
 	p.every(moveTick, p.tickMoves)
 	if w.o.Whole && w.o.Copies {
-		p.every(partnerTick, func() { tendPartners(p) })
+		p.every(partnerTick, func() { p.tickReplication() })
 	}
 }
 
@@ -127,7 +127,7 @@ func (n *node) crash(ms int64) {
 	}
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
-	holdUp(p, heirMost)
+	p.stallReplicas(heirMost)
 	end := p.drive.crash(p.written)
 	switch o := &n.w.o; {
 	case p.cut != nil:
@@ -258,7 +258,7 @@ func (p *process) joined() bool {
 
 func (p *process) heartbeat() {
 	seq := p.beat()
-	if !apart(p) {
+	if !p.isolated() {
 		p.w.net.send(p.number, 0, func() { p.w.arbiter.heartbeat(p, seq) })
 	}
 }
@@ -283,19 +283,19 @@ func (p *process) follow(d *directory.Directory) {
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
 	if !p.joined() {
 		if me := before.Me(); p.w.o.Faults.Closing && me != nil && me.Incarnation == p.incarnation {
-			abdicate(p)
+			p.stepDown()
 		}
 		applied()
 		return // it tells of the process before this one
 	}
-	takeOverAll(p, before, d, func() {
-		arrange(p, before, d)
+	p.promoteAll(before, d, func() {
+		p.applyAssignments(before, d)
 		applied()
 	})
 }
 
 // arrange opens and closes shards and streams as a new directory says.
-func arrange(p *process, before, d *directory.Directory) {
+func (p *process) applyAssignments(before, d *directory.Directory) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
 		case assigned.Owner != p.number:

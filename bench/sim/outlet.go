@@ -64,7 +64,7 @@ func newOutlet(p *process, apart bool) *outlet {
 }
 
 // outletOf returns a client's connection to a process.
-func outletOf(c *client, p *process) *outlet {
+func (c *client) connTo(p *process) *outlet {
 	o := &p.outlets.clients[c.index%pooled]
 	if *o == nil {
 		*o = newOutlet(p, false)
@@ -162,8 +162,8 @@ func (s *stream) full() bool {
 
 // checkLimits checks that held output and unsafe records exceed their limits only by what has come of each connection since that was last read: so by
 // the calls that it had under way then. Records count that the reading of a command on one key, or of an order, has made.
-func checkLimits(w *World) {
-	for _, n := range machines(w) {
+func (w *World) checkLimits() {
+	for _, n := range w.machines() {
 		p := n.p
 		if p == nil {
 			continue

@@ -17,7 +17,7 @@ func (l links) Unreached(to directory.Number) int64 {
 }
 
 // cutFor returns for how long the link is cut that CutAt names. Once all is calm nothing would end one that lasts.
-func cutFor(w *World) int64 {
+func (w *World) cutDuration() int64 {
 	if w.o.Lasting && !w.calm {
 		return lastingTime
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -53,13 +52,13 @@ type fill struct {
 }
 
 // tendPartners is the tick of a process's partners.
-func tendPartners(p *process) {
+func (p *process) tickReplication() {
 	if !p.joined() {
 		return
 	}
 	d := p.env.Where.Load()
 	wanted, ready := placement.Partners(d.Members, p.number, d.Copies-1), true
-	tendGuests(p, wanted)
+	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
 		at, to := directory.Copy{Member: n, Process: d.Member(n).Process}, p.stream(n)
 		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
@@ -80,7 +79,7 @@ func tendPartners(p *process) {
 			o.tick()
 		}
 	}
-	tendRest(p)
+	p.tickGracefulRestart()
 }
 
 func newPartner(p *process, at directory.Copy, to *process) *partner {
@@ -92,7 +91,7 @@ func newPartner(p *process, at directory.Copy, to *process) *partner {
 		o.send(append(standby.RecordsHead(nil, end), records...))
 	})
 	o.begin = o.log.From()
-	for _, id := range coordinator.Outcomes(p.sagas) {
+	for _, id := range p.sagas.Outcomes() {
 		p.log.Remind(id)
 	}
 	o.acknowledged = func(position uint64) {

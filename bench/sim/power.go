@@ -23,7 +23,7 @@ const (
 // marked is a process as its marks.Node knows it.
 type marked struct{ p *process }
 
-func newMarks(p *process) *marks.Node {
+func (p *process) newRecoveryNode() *marks.Node {
 	return &marks.Node{Log: p.log, Disk: marked{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
 		p.after(d.Milliseconds(), func() {
 			f()
@@ -61,8 +61,8 @@ func (c *agreement) mark() {
 	w, d := c.w, &c.w.arbiter.d
 	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: markHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
-	m.request.Mark = catalog.Mark{Number: catalog.LastMark(c.state).Number, Layout: d.Layout()}
-	if inTouch(m.by) && len(m.nodes) > 1 {
+	m.request.Mark = catalog.Mark{Number: c.state.LastRecoveryPoint().Number, Layout: d.Layout()}
+	if m.by.reachesQuorum() && len(m.nodes) > 1 {
 		m.ask(marks.StepLook)
 	}
 }
@@ -114,9 +114,9 @@ func (m *marking) answered(step int, positions []catalog.Position) {
 }
 
 // blackout takes the power of all machines, if there is a mark of all processes: else a transaction may be torn, as ARCHITECTURE.md says.
-func blackout(w *World) {
+func (w *World) blackout() {
 	c := w.arbiter.real
-	last := catalog.LastMark(c.state)
+	last := c.state.LastRecoveryPoint()
 	for _, m := range w.arbiter.d.Members {
 		if p := w.nodes[m.Number].p; last.Of(m.Process).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
 			return
@@ -135,7 +135,7 @@ func blackout(w *World) {
 }
 
 // rewind cuts the log of a process that has not joined off at a position. The node's next process reads what is left.
-func rewind(p *process, position uint64) {
+func (p *process) truncateLog(position uint64) {
 	n, end := p.node, p.last()
 	p.w.trace("node %d goes back from %d to %d", n.number, end, position)
 	n.crash(p.w.delay())

@@ -28,9 +28,9 @@ type exchange struct {
 const exchangePatience = 500
 
 // rest begins to give back what was lent, or else a planned stop.
-func rest(w *World) {
+func (w *World) gracefulRestart() {
 	if w.o.Whole {
-		beginRest(w)
+		w.beginGracefulRestart()
 		return
 	}
 	if w.arbiter.exchange != nil || !w.agreed() || w.net.severed() {
@@ -135,7 +135,7 @@ func (x *exchange) end() {
 // takeHanded opens a shard with what the log of the process that has handed it over had at that moment.
 func (s *shardNode) takeHanded(assigned *directory.Assignment) bool {
 	p := s.p
-	found := read(p, p.handed[s.index])
+	found := p.readLog(p.handed[s.index])
 	defer found.Close()
 	kept := found.Shards[s.index]
 	promised := slices.ContainsFunc(found.Prepared, func(saga replay.Prepared) bool {

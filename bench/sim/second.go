@@ -35,17 +35,17 @@ type double struct {
 }
 
 // harmed counts the faults of links.
-func harmed(w *World) int { return w.Stats.Cuts + w.Stats.Broken + w.Stats.Outrun }
+func (w *World) linkFaults() int { return w.Stats.Cuts + w.Stats.Broken + w.Stats.Outrun }
 
 // strikeTwice lets a node fail, and another one after it.
-func strikeTwice(w *World) {
+func (w *World) startDoubleFailure() {
 	c, n := w.arbiter.real, w.someNode()
 	if c.double != nil || w.net.severed() || !n.mayFail() {
 		return
 	}
-	d := &double{first: n.p, target: w.rng.IntN(targets), harm: harmed(w)}
+	d := &double{first: n.p, target: w.rng.IntN(targets), harm: w.linkFaults()}
 	c.double = d
-	knock(n, true)
+	n.crashOrPause(true)
 	ms := int64(secondMost)
 	if d.target <= heirLater {
 		ms = w.rng.Int64N(secondMost)
@@ -54,7 +54,7 @@ func strikeTwice(w *World) {
 }
 
 // knock makes a node crash, if it may, or stand still.
-func knock(n *node, mayCrash bool) {
+func (n *node) crashOrPause(mayCrash bool) {
 	if w := n.w; mayCrash && w.rng.IntN(4) > 0 {
 		n.crash(w.between(50, downMost))
 	} else {
@@ -64,7 +64,7 @@ func knock(n *node, mayCrash bool) {
 }
 
 // named tells that the catalog has made a process the heir of another one.
-func named(w *World, was, heir *process) {
+func (w *World) onPromotion(was, heir *process) {
 	if d := w.arbiter.real.double; d != nil && d.first == was {
 		if d.heir = heir; d.target == heirSoon {
 			w.after(w.rng.Int64N(soonMost), d.strike)
@@ -73,7 +73,7 @@ func named(w *World, was, heir *process) {
 }
 
 // sharing tells that an heir asks a holder.
-func sharing(w *World, heir *process) {
+func (w *World) onShareRequest(heir *process) {
 	if d := w.arbiter.real.double; d != nil && d.heir == heir && d.target == heirSharing {
 		w.after(w.rng.Int64N(4*fastMost), d.strike)
 	}
@@ -107,7 +107,7 @@ func (d *double) strike() {
 		w.Stats.Leaders++
 	}
 	w.trace("node %d is the second to fail", p.number)
-	knock(p.node, harmed(w) == d.harm)
+	p.node.crashOrPause(w.linkFaults() == d.harm)
 }
 
 // copiesWanted is how many processes are to have each shard's data.

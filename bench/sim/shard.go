@@ -199,7 +199,7 @@ func (s *shardNode) carryOut(t *engine.Task) {
 		}
 	}
 	if e.Do(t); t.Kind != engine.TaskRun {
-		spared(s)
+		s.restoreAbortedDeletes()
 	} else if t.Result == engine.Ran {
 		s.ran(t)
 	}
@@ -216,7 +216,7 @@ func (s *shardNode) ran(t *engine.Task) {
 	s.p.ran(t)
 	w.ran(s.p, t)
 	if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.moment != nil && !o.moment.sure {
-		backdate(s, o)
+		s.backdate(o)
 	}
 }
 

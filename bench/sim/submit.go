@@ -49,11 +49,11 @@ func (p *process) replied(o *op, text string) {
 	if p.dead {
 		return
 	}
-	outletOf(o.client, p).send(p, len(text), written{}, output{p.last(), func() {
+	o.client.connTo(p).send(p, len(text), written{}, output{p.last(), func() {
 		switch {
 		case saysNothingDone(text):
 			o.undone = true
-		case saysUnknown(text), stale(o):
+		case saysUnknown(text), o.mayBeStale():
 			o.unsure = true
 		case o.group != nil:
 			o.group.replied = true
@@ -96,7 +96,7 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 	if o := w.calls[id]; o != nil && o.attempt == attempt && o.moment != nil && !o.moment.sure {
 		o.moment.sure = true
 		w.Stats.Commits++
-		postpone(w, o)
+		w.postponeUntilLoss(o)
 		// A process has aborted it, and was lost before its log said so. Reads there may have come first.
 		if m := o.moment; m.wrote && m.freed != nil && (m.freed.dead || m.freed.deposed) {
 			w.unhappened(o)

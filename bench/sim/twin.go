@@ -23,7 +23,7 @@ type twin struct {
 }
 
 // replace starts a member anew, and lets its old process live.
-func replace(w *World) {
+func (w *World) startDuplicate() {
 	n, c := w.someNode(), w.arbiter.real
 	if n.p == nil || !n.p.serving() || !n.mayFail() {
 		return
@@ -40,22 +40,22 @@ func replace(w *World) {
 	default:
 		old.apartUntil = w.now + w.between(50, cutMost)
 	}
-	w.after(w.rng.Int64N(twinMost), func() { retire(old) })
+	w.after(w.rng.Int64N(twinMost), func() { old.retire() })
 	n.disk, n.twin = n.disk.Copy(), twin{beside: n.incarnations + 1}
 	n.start()
 }
 
 // retire ends an old process, once that loses nothing.
-func retire(n *node) {
-	if p := n.p; p != nil && n.w.o.Copies && !p.deposed && !spare(p) {
-		n.w.after(faultTick, func() { retire(n) })
+func (n *node) retire() {
+	if p := n.p; p != nil && n.w.o.Copies && !p.deposed && !p.mayStop() {
+		n.w.after(faultTick, func() { n.retire() })
 		return
 	}
 	n.crash(0)
 }
 
 // machines returns all nodes, and those whose members are elsewhere now while their old processes live.
-func machines(w *World) []*node {
+func (w *World) machines() []*node {
 	c := w.arbiter.real
 	if c == nil || len(c.replaced) == 0 {
 		return w.nodes[1:]
@@ -65,10 +65,10 @@ func machines(w *World) []*node {
 }
 
 // apart tells whether a process has no connection to the catalog, though the other one of its member may have.
-func apart(p *process) bool { return p.w.now < p.node.apartUntil }
+func (p *process) isolated() bool { return p.w.now < p.node.apartUntil }
 
 // lastEnded returns the incarnation of which a process that wants to join says that it has ended, as cluster.lastEnded does; 0: none.
-func lastEnded(p *process) uint64 {
+func (p *process) lastEnded() uint64 {
 	n, c := p.node, p.w.arbiter.real
 	switch {
 	case p.w.now-n.started < catalog.RestartTime:
@@ -84,7 +84,7 @@ func lastEnded(p *process) uint64 {
 }
 
 // succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
-func succeeded(w *World, before *directory.Directory, n directory.Number) {
+func (w *World) checkSuccession(before *directory.Directory, n directory.Number) {
 	last := before.Member(n)
 	was := w.arbiter.run[last.Process]
 	if was == nil || was.dead || last.Process == w.arbiter.d.Member(n).Process {

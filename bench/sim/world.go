@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -295,7 +294,7 @@ func (w *World) Run() (errs []string) {
 	}
 	for len(w.errs) == 0 && !w.ended() {
 		if w.step(); w.o.Faults.Tight {
-			checkLimits(w)
+			w.checkLimits()
 		}
 	}
 	if len(w.errs) == 0 {
@@ -320,7 +319,7 @@ func (w *World) ended() bool {
 		w.calmedAt = w.now
 	}
 	switch {
-	case w.o.Whole && w.now > w.awakeAt+healLimit && !healed(w):
+	case w.o.Whole && w.now > w.awakeAt+healLimit && !w.healed():
 		w.fail("not all shards are open and have their copies: %+v", w.arbiter.d)
 	case w.calmedAt == 0:
 		if w.now > startTime+2*lifetime {
@@ -360,8 +359,8 @@ func (w *World) hindered() bool {
 func (w *World) soothe() {
 	w.calm = true
 	w.net.heal()
-	for _, n := range machines(w)[w.o.Nodes:] {
-		retire(n)
+	for _, n := range w.machines()[w.o.Nodes:] {
+		n.retire()
 	}
 	for _, n := range w.nodes[1:] {
 		if w.awakeAt = max(w.awakeAt, w.now, n.pausedUntil); n.p == nil {
@@ -371,8 +370,8 @@ func (w *World) soothe() {
 }
 
 // healed tells that all nodes serve, and that all shards have their copies.
-func healed(w *World) bool {
-	return (!w.o.Copies || protected(w)) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
+func (w *World) healed() bool {
+	return (!w.o.Copies || w.fullyReplicated()) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
 // agreed tells that all nodes serve under the same directory and have streams.
@@ -392,16 +391,16 @@ func (w *World) agreed() bool {
 			return false
 		}
 	}
-	return !w.arbiter.unsettled() && (!w.o.Whole || healed(w))
+	return !w.arbiter.unsettled() && (!w.o.Whole || w.healed())
 }
 
 func (w *World) close() {
-	for _, n := range machines(w) {
+	for _, n := range w.machines() {
 		if n.p != nil {
 			n.p.close()
 		}
 		for _, sagas := range n.sagas {
-			coordinator.Abandon(sagas)
+			sagas.Abandon()
 		}
 	}
 }

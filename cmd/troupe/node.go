@@ -136,13 +136,13 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 		}
 		started(&cfg, g)
 		notify("READY=1\nSTATUS=It serves clients.")
-		gc := collector.Start(gateway.Load(g), cfg.Cluster != nil && cfg.Cluster.Witness)
+		gc := collector.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
 		awaitEnd(cmd.Context(), g)
 		gc.Stop()
 		if err := stopNode(g); err != nil {
 			return err
 		}
-		if cfg, anew = gateway.Anew(g, cfg); anew {
+		if cfg, anew = g.RejoinConfig(cfg); anew {
 			cfg.Say(whyAnew(&cfg))
 		}
 	}
@@ -184,7 +184,7 @@ func whyAnew(cfg *gateway.Config) string {
 
 // welcome says where the node is, and what to do with it.
 func welcome(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child bool) {
-	at := strings.Join(addresses(gateway.ListeningOf(g)), ", ")
+	at := strings.Join(addresses(g.ListenInfo()), ", ")
 	fmt.Fprintf(cmd.OutOrStdout(), "Troupe listens on %s with %d shards.\n", at, len(g.Node.Env.Shards))
 	if !child {
 		greet(cmd.OutOrStdout(), g, cfg)
@@ -223,9 +223,9 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 		case now:
 			g.Shutdown(true)
 		case interrupt:
-			gateway.Signalled(g, "shutdown-on-sigint")
+			g.ShutdownOnSignal("shutdown-on-sigint")
 		default:
-			gateway.Signalled(g, "shutdown-on-sigterm")
+			g.ShutdownOnSignal("shutdown-on-sigterm")
 		}
 	}
 	told := ctx.Done()
@@ -254,13 +254,13 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
 	}
 	command := terminal.StyleOf(w).Strong
-	target, l := g.Target(), gateway.ListeningOf(g)
+	target, l := g.Target(), g.ListenInfo()
 	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
 	fmt.Fprintf(w, "  Connect:  %s\n", command(target.RedisCLI()))
 	if slots := g.SlotsAddr().Port; slots != addr.Port {
 		fmt.Fprintf(w, "            %s\n", forClusterClients(slots))
 	}
-	if page := gateway.PageOf(g); page != nil {
+	if page := g.ConsoleAddr(); page != nil {
 		at := host
 		if !page.IP.IsUnspecified() {
 			at = page.IP.String()
@@ -273,7 +273,7 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	if about := g.Membership(); about != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", about)
 		fmt.Fprintf(w, "            %s\n", command(typed(target.Troupe("cluster status"))))
-		if frail := gateway.Frailty(g); frail != "" {
+		if frail := g.QuorumWarning(); frail != "" {
 			fmt.Fprintf(w, "  %s\n", lines(frail, w))
 		}
 	}

@@ -22,7 +22,7 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	r := s.change(e)
 	if r.Changed {
 		s.epoch++
-		pruneHolders(s)
+		s.pruneSurvivingReplicas()
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch
 	return r
@@ -75,13 +75,13 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Settings:
 		return s.set(c.Settings.GetSettings())
 	case *troupev1.CatalogEntry_SettingsSwap:
-		return swapSettings(s, c.SettingsSwap)
+		return s.applySettingsSwap(c.SettingsSwap)
 	case *troupev1.CatalogEntry_ScriptLoad:
 		return s.loadScript(c.ScriptLoad)
 	case *troupev1.CatalogEntry_ScriptFlush:
 		return s.flushScripts()
 	case *troupev1.CatalogEntry_FunctionSwap:
-		return swapFunctions(s, c.FunctionSwap)
+		return s.applyFunctionSwap(c.FunctionSwap)
 	case *troupev1.CatalogEntry_Balance:
 		return s.balance(c.Balance)
 	case *troupev1.CatalogEntry_CopyAdd:
@@ -95,13 +95,13 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Raise:
 		return s.raise(c.Raise)
 	case *troupev1.CatalogEntry_Rest:
-		return rest(s, c.Rest)
+		return s.applyGracefulRestart(c.Rest)
 	case *troupev1.CatalogEntry_HandOver:
-		return handOver(s, c.HandOver)
+		return s.applySwitchover(c.HandOver)
 	case *troupev1.CatalogEntry_Mark:
-		return setMark(s, c.Mark)
+		return s.applyRecoveryPoint(c.Mark)
 	case *troupev1.CatalogEntry_Rewind:
-		return rewind(s, c.Rewind)
+		return s.applyTruncate(c.Rewind)
 	case *troupev1.CatalogEntry_AcknowledgeLoss:
 		return s.acknowledgeLoss(c.AcknowledgeLoss)
 	}

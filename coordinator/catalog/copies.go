@@ -77,11 +77,11 @@ func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole boo
 		if by == nil || by.Process != c.Process || by.State == directory.Down || fit != nil && !fit(by) {
 			continue
 		}
-		if cost := drawbacks(s, m, by); heir == nil || slices.Compare(cost, best) < 0 {
+		if cost := s.promotionCost(m, by); heir == nil || slices.Compare(cost, best) < 0 {
 			heir, best = by, cost
 		}
 	}
-	return heir, heir != nil && lacks(s, m, heir) == 0
+	return heir, heir != nil && s.missingShards(m, heir) == 0
 }
 
 // copyAdd takes a copy into those of its owner that may take over.
@@ -100,7 +100,7 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	case owner == by || by.State == directory.Down || by.Witness:
 		return refuse(UnfitTarget)
 	case owner.Copied(&by.Member):
-		return Result{Changed: hold(s, owner, by.Process, s.have(owner, e.GetShards()))}
+		return Result{Changed: s.addSurvivingReplica(owner, by.Process, s.have(owner, e.GetShards()))}
 	case free < 0:
 		return refuse(TooManyCopies)
 	}
@@ -116,7 +116,7 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	owner.Copies[free] = directory.Copy{Member: by.Number, Process: by.Process}
 	owner.copied, owner.Stale = s.applied, without(owner.Stale, by.Number)
 	s.releaseStale(owner)
-	hold(s, owner, by.Process, has)
+	s.addSurvivingReplica(owner, by.Process, has)
 	return changed()
 }
 
@@ -208,7 +208,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 	switch {
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case heir.State == directory.Down || ends(s, heir) || stale && !(e.GetStale() && dead.HasStaleReplica(&heir.Member)):
+	case heir.State == directory.Down || s.mayHaveStopped(heir) || stale && !(e.GetStale() && dead.HasStaleReplica(&heir.Member)):
 		return refuse(UnfitTarget)
 	}
 	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: dead.Name}
@@ -233,7 +233,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 			p.Holders, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
 		case p.In(heir.Process):
-			p.Holders = shared(s, p, dead, heir)
+			p.Holders = s.survivingReplicas(p, dead, heir)
 		default:
 			p.empty(&loss)
 		}
@@ -261,7 +261,7 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 	}
 	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && !p.In(heir.Process) && !has[i] && !unopened(s, e, p) {
+		if p := &s.shards[i]; p.Owner == m.Number && !p.In(heir.Process) && !has[i] && !s.promotionInterrupted(e, p) {
 			return heir
 		}
 	}
@@ -273,21 +273,21 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 func (s *State) Before(e *Entry, v View) *Entry {
 	join, forget := e.GetJoin(), e.GetForget()
 	m := s.ByID(string(join.GetMember().GetId()) + string(forget.GetId()))
-	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || unclaimed(s, m, join) {
+	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || s.hasUnclaimedShards(m, join) {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
 	heir := s.heirFirst(m, join, v.fit(s, m))
 	if forget != nil {
-		heir = lastHeir(s, m, v.fresh)
+		heir = s.lastResortCandidate(m, v.fresh)
 	} else if heir == nil {
 		heir = s.staleHeirFirst(m, join, v.fresh)
 	}
 	switch {
 	case heir != nil:
 		return v.takeOver(s, m, heir, ended)
-	case torn(s, m, join) && allDown(s):
-		return newRewind(s)
+	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
+		return s.newTruncate()
 	case ended && m.State != directory.Down && cmp.Or(s.heirFirst(m, join, nil), s.staleHeirFirst(m, join, nil)) != nil:
 		// If all processes have ended, each member would wait for the process that another one had.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)

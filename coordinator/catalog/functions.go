@@ -25,7 +25,7 @@ func NewFunctionSwap(version, id uint64, libraries []*troupev1.CatalogLibrary) *
 	}}}
 }
 
-func swapFunctions(s *State, e *troupev1.CatalogFunctionSwap) Result {
+func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
 	was, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
 	switch {
 	case slices.Contains(swaps, e.GetId()):

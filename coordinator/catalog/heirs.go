@@ -29,15 +29,15 @@ func (v *View) fresh(m *Member) bool { return v.sign(m).Ago <= heirWithin }
 // fit returns the test of who may take over from m now: a member that was heard just now and stays, unless a better one is silent and not down. That
 // is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
 func (v *View) fit(s *State, m *Member) func(*Member) bool {
-	best := stayingHeir(s, m, nil)
+	best := s.stableCandidate(m, nil)
 	return func(by *Member) bool {
-		return v.fresh(by) && !ends(s, by) && slices.Equal(drawbacks(s, m, by), drawbacks(s, m, best))
+		return v.fresh(by) && !s.mayHaveStopped(by) && slices.Equal(s.promotionCost(m, by), s.promotionCost(m, best))
 	}
 }
 
 // stayingHeir is State.Heir, but passes over members that end if another one has all shards.
-func stayingHeir(s *State, m *Member, fit func(*Member) bool) *Member {
-	heir, whole := s.Heir(m, func(by *Member) bool { return !ends(s, by) && (fit == nil || fit(by)) })
+func (s *State) stableCandidate(m *Member, fit func(*Member) bool) *Member {
+	heir, whole := s.Heir(m, func(by *Member) bool { return !s.mayHaveStopped(by) && (fit == nil || fit(by)) })
 	if !whole {
 		heir, _ = s.Heir(m, fit)
 	}
@@ -71,13 +71,13 @@ func takeOvers(s *State, v View) (actions []Action) {
 // Sick tells whether a member that says it reaches nobody is to be taken down, so that its copy takes over: that is up, and
 // has all that was acknowledged. Else the member would go on alone, and what it then acknowledges would be nowhere else.
 // With only one other member it is not known which of the two does not reach the other.
-func Sick(s *State, m *Member, v View) bool {
+func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {
 		if o := &s.members[i]; o != m && o.State != directory.Down && v.fresh(o) {
 			others++
 		}
 	}
-	heir, whole := s.Heir(m, func(by *Member) bool { return v.fresh(by) && !ends(s, by) })
+	heir, whole := s.Heir(m, func(by *Member) bool { return v.fresh(by) && !s.mayHaveStopped(by) })
 	return heir != nil && whole && others > 1
 }

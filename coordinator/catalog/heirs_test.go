@@ -118,7 +118,7 @@ func TestSick(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	silent := ""
 	view := View{Sign: func(m *Member) (Sign, bool) { return Sign{}, !strings.Contains(silent, m.ID[:1]) }}
-	sick := func() bool { return Sick(s, s.ByID(id("a")), view) }
+	sick := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
 	if sick() {
 		t.Error("nobody could take over")
 	}

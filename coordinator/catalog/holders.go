@@ -14,7 +14,7 @@ import (
 type holders = [directory.MaxCopies - 1]directory.Process
 
 // shared returns the holders of a shard that heir takes over.
-func shared(s *State, p *shard, dead, heir *Member) (all holders) {
+func (s *State) survivingReplicas(p *shard, dead, heir *Member) (all holders) {
 	for i, c := range heir.Copies {
 		if slices.Contains(dead.Copies[:], c) && p.In(c.Process) {
 			all[i] = c.Process
@@ -24,7 +24,7 @@ func shared(s *State, p *shard, dead, heir *Member) (all holders) {
 }
 
 // hold notes that a copy of the owner's log has these shards, and tells whether that is news.
-func hold(s *State, owner *Member, by directory.Process, has map[int]bool) (news bool) {
+func (s *State) addSurvivingReplica(owner *Member, by directory.Process, has map[int]bool) (news bool) {
 	for i := range has { // the order has no effect
 		p := &s.shards[i]
 		if free := slices.Index(p.Holders[:], 0); !p.In(by) && free >= 0 {
@@ -38,7 +38,7 @@ func hold(s *State, owner *Member, by directory.Process, has map[int]bool) (news
 }
 
 // pruneHolders removes holders that are no copies any more, and those of shards that all copies have.
-func pruneHolders(s *State) {
+func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
 		for at, by := range p.Holders {
@@ -51,7 +51,7 @@ func pruneHolders(s *State) {
 }
 
 // lacks returns how many shards of m are not in the copy that by has.
-func lacks(s *State, m, by *Member) (count int) {
+func (s *State) missingShards(m, by *Member) (count int) {
 	for i := range s.shards {
 		if p := &s.shards[i]; p.Owner == m.Number && !p.In(by.Process) {
 			count++
@@ -61,7 +61,7 @@ func lacks(s *State, m, by *Member) (count int) {
 }
 
 // drawbacks returns what speaks against by as the heir of m, the gravest first.
-func drawbacks(s *State, m, by *Member) []int {
+func (s *State) promotionCost(m, by *Member) []int {
 	leaves, apart, holders, far := 0, 0, 0, 0
 	if by.Leaving {
 		leaves = 1
@@ -76,19 +76,19 @@ func drawbacks(s *State, m, by *Member) []int {
 		}
 	}
 	if holders == 0 {
-		far = distance(s, m, by)
+		far = s.ringDistance(m, by)
 	}
-	return []int{lacks(s, m, by), leaves, apart, far}
+	return []int{s.missingShards(m, by), leaves, apart, far}
 }
 
 // distance tells how many members come before by as partners of m. The first one is to have the others as its own partners. If it has not
 // it has dropped them, as they have failed.
-func distance(s *State, m, by *Member) int {
-	return slices.Index(append(placement.Partners(listed(s), m.Number, len(s.members)), by.Number), by.Number)
+func (s *State) ringDistance(m, by *Member) int {
+	return slices.Index(append(placement.Partners(s.topologyMembers(), m.Number, len(s.members)), by.Number), by.Number)
 }
 
 // listed returns the members as a directory has them.
-func listed(s *State) []directory.Member {
+func (s *State) topologyMembers() []directory.Member {
 	members := make([]directory.Member, len(s.members))
 	for i := range s.members {
 		members[i] = s.members[i].Member
@@ -98,8 +98,8 @@ func listed(s *State) []directory.Member {
 
 // lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too, and after
 // that a stale replica.
-func lastHeir(s *State, m *Member, fit func(*Member) bool) *Member {
-	heir := stayingHeir(s, m, fit)
+func (s *State) lastResortCandidate(m *Member, fit func(*Member) bool) *Member {
+	heir := s.stableCandidate(m, fit)
 	if by := s.ByNumber(m.StoredAt); heir == nil && by != nil && by.State != directory.Down {
 		return by
 	}

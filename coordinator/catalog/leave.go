@@ -62,7 +62,7 @@ func (s *State) remove(m *Member) {
 			p.To, p.MoveID = 0, 0
 		}
 	}
-	keepLent(s, n)
+	s.clearPreferredPrimary(n)
 	s.dropFormer(n)
 	s.dropCopies(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })

@@ -34,7 +34,7 @@ func (m *Mark) Of(p directory.Process) Position {
 }
 
 // LastMark returns the mark to which the cluster would go back. It has no positions once a shard has changed hands.
-func LastMark(s *State) Mark {
+func (s *State) LastRecoveryPoint() Mark {
 	layout := uint64(0)
 	for i := range s.shards {
 		layout += s.shards[i].Epoch
@@ -69,7 +69,7 @@ func decodeMark(e *troupev1.CatalogMark) (m Mark, ok bool) {
 }
 
 // setMark leaves the epoch as it is: marks come each second, and nobody routes by them.
-func setMark(s *State, e *troupev1.CatalogMark) Result {
+func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
 	m, ok := decodeMark(e)
 	switch {
 	case !ok:
@@ -100,43 +100,43 @@ func (r Restart) AddTo(join *Entry) {
 }
 
 // torn tells whether the last process of a member that joins may have lost the end of its log, and there is a mark before that.
-func torn(s *State, m *Member, e *troupev1.CatalogJoin) bool {
-	last := LastMark(s)
+func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
+	last := s.LastRecoveryPoint()
 	was := last.Of(m.Process).Boot
 	return was != 0 && e.GetBoot() != 0 && e.GetBoot() != was && e.GetClosed() != m.Incarnation
 }
 
 // allDown tells whether no member is up that can have keys.
-func allDown(s *State) bool {
+func (s *State) allDataNodesDown() bool {
 	return s.find(func(m *Member) bool { return !m.Witness && m.State != directory.Down }) == nil
 }
 
 // Unheard tells whether a NewJoin must wait until the leader knows if the whole cluster has lost its power.
-func Unheard(s *State, e *Entry, v View) bool {
+func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
-	return m != nil && torn(s, m, e.GetJoin()) &&
+	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
 		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != directory.Down && v.fresh(o) }) == nil
 }
 
-func newRewind(s *State) *Entry {
+func (s *State) newTruncate() *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Rewind{Rewind: &troupev1.CatalogRewind{Mark: s.mark.Number}}}
 }
 
 // rewind ends the logs of all processes at the last mark. None of these processes is ever up again.
-func rewind(s *State, e *troupev1.CatalogRewind) Result {
-	last := LastMark(s)
+func (s *State) applyTruncate(e *troupev1.CatalogRewind) Result {
+	last := s.LastRecoveryPoint()
 	switch {
 	case last.Number != e.GetMark() || len(last.Positions) == 0:
 		return refuse(StaleEpoch)
-	case !allDown(s):
+	case !s.allDataNodesDown():
 		return refuse(NotDown)
 	}
-	goBack(s)
+	s.rollBackToRecoveryPoint()
 	return changed()
 }
 
-func goBack(s *State) {
-	last := LastMark(s)
+func (s *State) rollBackToRecoveryPoint() {
+	last := s.LastRecoveryPoint()
 	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
@@ -149,25 +149,25 @@ func goBack(s *State) {
 
 // Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
 // which has gone back to the last mark if the member has lost its power, else s.
-func Restarted(s *State, id string, r Restart) *State {
-	if m := s.ByID(id); m == nil || !torn(s, m, &troupev1.CatalogJoin{Boot: r.Boot, Closed: r.Closed}) {
+func (s *State) AfterRestart(id string, r Restart) *State {
+	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{Boot: r.Boot, Closed: r.Closed}) {
 		return s
 	}
 	next := *s
 	next.members = slices.Clone(s.members)
-	goBack(&next)
+	next.rollBackToRecoveryPoint()
 	return &next
 }
 
 // stores tells whether the disk of a member that joins has a copy of a process's log.
-func stores(s *State, e *troupev1.CatalogJoin, of directory.Process) bool {
+func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.Process) bool {
 	return slices.Contains(e.GetStored(), uint32(of))
 }
 
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
-func stored(s *State, m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
+func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.Copied(&m.Member) || o.StoredAt == m.Number) && stores(s, e, o.Process) {
+		if o := &s.members[i]; (o.Copied(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.Process) {
 			owners = append(owners, o)
 		}
 	}
@@ -175,6 +175,6 @@ func stored(s *State, m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
 }
 
 // unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.
-func unopened(s *State, e *troupev1.CatalogJoin, p *shard) bool {
-	return p.Taken != 0 && !p.HandedOver() && stores(s, e, p.Taken)
+func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
+	return p.Taken != 0 && !p.HandedOver() && s.hasReplicaLog(e, p.Taken)
 }

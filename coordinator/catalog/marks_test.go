@@ -33,7 +33,7 @@ func TestHeirOfAnHeir(t *testing.T) {
 func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	copied(t, s, apply, "ab")
-	m := LastMark(s)
+	m := s.LastRecoveryPoint()
 	m.Positions = []Position{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
 	if first, twice := apply(NewMark(m)), apply(NewMark(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
@@ -71,8 +71,8 @@ func TestWhenLogsAreCut(t *testing.T) {
 			s.shards[0].Epoch++
 		}
 		e, v := restart("b", c.Restart), View{Sign: func(m *Member) (Sign, bool) { return Sign{}, m.ID[:1] == c.heard }}
-		if cut := s.Before(e, v).GetRewind() != nil; cut != c.cut || !cut && Unheard(s, e, v) != c.waits {
-			t.Errorf("%s: cut %v, waits %v", c.name, cut, Unheard(s, e, v))
+		if cut := s.Before(e, v).GetRewind() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
+			t.Errorf("%s: cut %v, waits %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestWhenLogsAreCut(t *testing.T) {
 // TestRewind: nobody joins, is up again or is taken over with more than the mark has.
 func TestRewind(t *testing.T) {
 	s, apply := marked(t, "")
-	apply(newRewind(s))
+	apply(s.newTruncate())
 	if r := apply(restart("b", Restart{})); r.Refused != RewindFirst || r.Move != 200 {
 		t.Errorf("%+v", r)
 	}

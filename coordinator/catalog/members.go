@@ -120,7 +120,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if m.Incarnation == 0 && len(e.GetKept()) > 0 {
 		return refuse(GivenUp)
 	}
-	if unclaimed(s, m, e) {
+	if s.hasUnclaimedShards(m, e) {
 		return refuse(HandedFirst)
 	}
 	first := s.heirFirst(m, e, nil)
@@ -140,15 +140,15 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		return refuse(HasShards)
 	}
 	if now.Witness {
-		keepLent(s, m.Number)
+		s.clearPreferredPrimary(m.Number)
 	}
-	if m.Rewind == 0 && m.Disk == now.Disk && torn(s, m, e) { // A rewind has recorded its own loss.
+	if m.Rewind == 0 && m.Disk == now.Disk && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
 		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: now.Since, Node: m.Name, Shards: s.Owned(m.Number)})
 	}
 	s.count(m.Number, e.GetKeys())
 	s.lose(m.Number, e, now.Since)
 	s.ended(m, now.Disk != 0 && now.Disk == m.Disk)
-	owners := stored(s, m, e)
+	owners := s.primariesReplicatedOnDisk(m, e)
 	s.end(m)
 	for _, o := range owners {
 		o.StoredAt = m.Number
@@ -191,7 +191,7 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 		if p.Owner != n {
 			continue
 		}
-		again := !has[i] && unopened(s, e, p)
+		again := !has[i] && s.promotionInterrupted(e, p)
 		if again && p.FromStaleReplica() {
 			p.StaleEpoch++
 		}

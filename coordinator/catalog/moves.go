@@ -71,7 +71,7 @@ func (s *State) moveAbort(e *troupev1.CatalogMoveAbort) Result {
 }
 
 // LessSafe tells whether a shard of from would have fewer copies at to, which does not have all of its own yet.
-func LessSafe(s *State, from, to *Member) bool {
-	wanted := len(placement.Partners(listed(s), to.Number, s.Copies()-1))
+func (s *State) MoveReducesReplication(from, to *Member) bool {
+	wanted := len(placement.Partners(s.topologyMembers(), to.Number, s.Copies()-1))
 	return to.copyCount() < min(from.copyCount(), wanted)
 }

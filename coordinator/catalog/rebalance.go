@@ -48,7 +48,7 @@ func (t *traffic) add(from, to directory.Number) {
 func (c *Controller) begins(s *State, v View) (actions []Action) {
 	shards, under := c.assigned(s, v)
 	quiet := under.total == 0
-	plan := planFor(s, shards)
+	plan := s.planMoves(shards)
 	c.slope(plan, v.Now)
 	for _, m := range plan {
 		if under.total >= MaxMoves {
@@ -58,7 +58,7 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 		if from.Disk != 0 && !v.Loads.room(s, m.Shard, to) {
 			continue // it keeps the shard on its disk if it leaves
 		}
-		if LessSafe(s, from, to) && v.Now-c.changedAt < CopiesPatience {
+		if s.MoveReducesReplication(from, to) && v.Now-c.changedAt < CopiesPatience {
 			continue // its copies are about to come, unless nobody has room for them
 		}
 		if !c.due(m.Why, s, v, quiet) || under.pairs[[2]directory.Number{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
@@ -79,7 +79,7 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 }
 
 // planFor returns the moves that are worth making. Commands count once numbers and sizes are even.
-func planFor(s *State, shards []placement.Shard) []placement.Move {
+func (s *State) planMoves(shards []placement.Shard) []placement.Move {
 	least := int64(directory.DefaultRebalanceOps)
 	if text, ok := s.Setting("rebalance-min-ops"); ok {
 		least, _ = strconv.ParseInt(text, 10, 64) // CONFIG SET has checked it
@@ -150,5 +150,5 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 // Plan returns the moves that a rebalance would make beyond those under way. loads may be nil.
 func (s *State) Plan(loads *Loads) []placement.Move {
 	shards, _ := new(Controller).assigned(s, View{Loads: loads})
-	return planFor(s, shards)
+	return s.planMoves(shards)
 }

@@ -53,7 +53,7 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 		if !here(m) {
 			gone = append(gone, m.ID)
 		}
-		if here(m) && ends(s, m) { // it has not, and may be needed as an heir
+		if here(m) && s.mayHaveStopped(m) { // it has not, and may be needed as an heir
 			m.Resting = false
 		}
 		m.enter(!here(m), at, s.epoch+1)
@@ -65,7 +65,7 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 	s.applied = max(s.applied, s.epoch)
 	for _, id := range gone {
 		m := s.ByID(id)
-		if heir := lastHeir(s, m, nil); heir != nil {
+		if heir := s.lastResortCandidate(m, nil); heir != nil {
 			if r := s.Apply(s.applied+1, NewTakeOver(m, heir, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
 				return r.Refused
 			}

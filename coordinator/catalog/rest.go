@@ -27,7 +27,7 @@ func NewHandOver(m *Member, to Process, shards []directory.Kept, lent bool) *Ent
 	}}}
 }
 
-func rest(s *State, e *troupev1.CatalogRest) Result {
+func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
 	m := s.ByID(string(e.GetProcess().GetId()))
 	switch {
 	case m == nil:
@@ -38,7 +38,7 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 		return same()
 	}
 	if m.Resting = !e.GetOver(); !m.Resting && m.State == directory.Down {
-		keepLent(s, m.Number)
+		s.clearPreferredPrimary(m.Number)
 	}
 	m.enter(m.State == directory.Down, e.GetAt(), s.epoch+1)
 	return changed()
@@ -46,12 +46,12 @@ func rest(s *State, e *troupev1.CatalogRest) Result {
 
 // ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
 // in time, and lends those shards too.
-func ends(s *State, m *Member) bool {
+func (s *State) mayHaveStopped(m *Member) bool {
 	return m.Resting && s.Owned(m.Number) == 0
 }
 
 // keepLent makes shards stay where they are that a member has lent.
-func keepLent(s *State, by directory.Number) {
+func (s *State) clearPreferredPrimary(by directory.Number) {
 	for i := range s.shards {
 		if s.shards[i].Lender == by {
 			s.shards[i].Lender = 0
@@ -59,7 +59,7 @@ func keepLent(s *State, by directory.Number) {
 	}
 }
 
-func handOver(s *State, e *troupev1.CatalogHandOver) Result {
+func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 	owner, refused := s.is(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
@@ -103,7 +103,7 @@ func handOver(s *State, e *troupev1.CatalogHandOver) Result {
 }
 
 // returnPatience is for how many seconds a member that rests is waited for.
-func returnPatience(s *State) int64 {
+func (s *State) replaceAfterSeconds() int64 {
 	text, _ := s.Setting("replace-after")
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 		return n
@@ -113,8 +113,8 @@ func returnPatience(s *State) int64 {
 
 // holdsUp tells whether the rest of m keeps another member from handing its shards over, which a third one could take. Lent shards
 // are handed on only as one's own, and a member that is to rest needs a partner that is there.
-func holdsUp(s *State, m *Member) bool {
-	members := listed(s)
+func (s *State) blocksHandoff(m *Member) bool {
+	members := s.topologyMembers()
 	away := func(n directory.Number) bool { return s.ByNumber(n).Resting }
 	stuck := func(o directory.Member) bool {
 		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
@@ -134,7 +134,7 @@ func (c *Controller) rests(s *State, v View) (actions []Action) {
 		if !m.Resting {
 			continue
 		}
-		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*returnPatience(s) || holdsUp(s, m)) {
+		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
 			actions = append(actions, Propose{NewRest(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
 		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {
@@ -146,7 +146,7 @@ func (c *Controller) rests(s *State, v View) (actions []Action) {
 
 // unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
 // by a Kept without epoch and move that it has looked there in vain.
-func unclaimed(s *State, m *Member, e *troupev1.CatalogJoin) bool {
+func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 	has := isIn(s.shards, e.GetKept())
 	for _, k := range e.GetKept() {
 		if k.GetEpoch() == 0 && k.GetMove() == 0 {
@@ -154,7 +154,7 @@ func unclaimed(s *State, m *Member, e *troupev1.CatalogJoin) bool {
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && p.HandedOver() && p.Bare && !has[i] && stores(s, e, p.Taken) {
+		if p := &s.shards[i]; p.Owner == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.Taken) {
 			return m.Disk == e.GetMember().GetDisk()
 		}
 	}

@@ -22,7 +22,7 @@ func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
 	return claims
 }
 
-func swapSettings(s *State, e *troupev1.CatalogSettingsSwap) Result {
+func (s *State) applySettingsSwap(e *troupev1.CatalogSettingsSwap) Result {
 	if s.differs("", e.GetClaims()) == Accepted {
 		return s.set(e.GetSettings())
 	}

@@ -103,7 +103,7 @@ func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error 
 	if err := c.resume(ctx); err != nil {
 		return err
 	}
-	if orphan(c) {
+	if c.isOrphan() {
 		c.joining.Store(&c.id.Cluster)
 	}
 	if err := c.startMembership(); err != nil {
@@ -195,7 +195,7 @@ func (c *Cluster) startReplica(bootstrap bool) error {
 func (c *Cluster) raft() *runner.Runner { return c.replica.Load() }
 
 // raftAfter returns the node's replica after r has ended: another one if the cluster is being recovered.
-func raftAfter(c *Cluster, r *runner.Runner) *runner.Runner {
+func (c *Cluster) currentRaft(r *runner.Runner) *runner.Runner {
 	c.recovering.Lock()
 	defer c.recovering.Unlock()
 	if now := c.raft(); now != nil {
@@ -220,7 +220,7 @@ func (c *Cluster) awaitLease(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the catalog's leader: %w", ctx.Err())
 		case <-r.Done():
-			if raftAfter(c, r) == r {
+			if c.currentRaft(r) == r {
 				return fmt.Errorf("the catalog has stopped: %w", r.Err())
 			}
 		case <-time.After(waitEvery):

@@ -18,7 +18,7 @@ var errProcessOver = errors.New("the process is over")
 // it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
 // shard, or has one under another epoch by now.
 func (c *Cluster) AddCopy(ctx context.Context, at directory.Copy, has []directory.Kept) error {
-	return agree(ctx, c, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+	return c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
 		return catalog.NewCopyAdd(me, by, has)
 	})
 }
@@ -27,7 +27,7 @@ func (c *Cluster) AddCopy(ctx context.Context, at directory.Copy, has []director
 // alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
 // over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
 func (c *Cluster) DropCopy(ctx context.Context, at directory.Copy, alone, retained bool) error {
-	err := agree(ctx, c, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+	err := c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
 		e := catalog.NewCopyDrop(me, by, alone)
 		e.GetCopyDrop().Retained = retained
 		return e
@@ -54,8 +54,8 @@ func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
 // HandOver gives shards with these epochs, which nobody may serve now, to a process that has all of them by a copy of this node's
 // log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
 // the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
-func HandOver(ctx context.Context, c *Cluster, to directory.Copy, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
-	err := agree(ctx, c, to, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+func (c *Cluster) HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
+	err := c.agree(ctx, to, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
 		return catalog.NewHandOver(me, by, shards, lent)
 	})
 	if err == nil {
@@ -76,7 +76,7 @@ var errCopyOver = errors.New("the copy's process is over")
 
 // agree proposes an entry about a copy of this node's log until it is certain what has become of it. An entry names what the
 // catalog had before, so one that arrives twice, or late, has no effect.
-func agree(ctx context.Context, c *Cluster, at directory.Copy, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
+func (c *Cluster) agree(ctx context.Context, at directory.Copy, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
 		err, over := errProcessOver, false
@@ -115,7 +115,7 @@ func agree(ctx context.Context, c *Cluster, at directory.Copy, entry func(me *ca
 }
 
 // deposed tells whether another node has taken over from this process.
-func deposed(c *Cluster) (yes bool) {
+func (c *Cluster) superseded() (yes bool) {
 	c.store.with(func(s *catalog.State) { yes = s.Deposed(c.id.ID, c.incarnation) })
 	return yes
 }
@@ -124,8 +124,8 @@ func deposed(c *Cluster) (yes bool) {
 const entriesWait = 2 * time.Second
 
 // deposedSoon is deposed where a refusal may have overtaken the entry that explains it.
-func deposedSoon(c *Cluster) bool {
-	for end := time.Now().Add(entriesWait); !deposed(c); time.Sleep(entriesWait / 200) {
+func (c *Cluster) awaitSuperseded() bool {
+	for end := time.Now().Add(entriesWait); !c.superseded(); time.Sleep(entriesWait / 200) {
 		if c.ctx.Err() != nil || time.Now().After(end) {
 			return false
 		}
@@ -134,15 +134,15 @@ func deposedSoon(c *Cluster) bool {
 }
 
 // judged is what the leader says of an entry before it proposes it: which one must come first, or that it is refused.
-func judged(c *Cluster, e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
+func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
 	c.store.with(func(s *catalog.State) {
 		c.reports.Lock()
 		defer c.reports.Unlock()
-		v := view(c, &replica.Status{})
-		if first = s.Before(e, v); first.GetRewind() != nil && survivor(c, s) {
+		v := c.leaderView(&replica.Status{})
+		if first = s.Before(e, v); first.GetRewind() != nil && c.hasSurvivor(s) {
 			first = nil
 		}
-		if first.GetRewind() == nil && catalog.Unheard(s, e, v) {
+		if first.GetRewind() == nil && s.MustAwaitPeers(e, v) {
 			refused = catalog.OthersUnheard
 		}
 		if first != nil || refused != catalog.Accepted {
@@ -152,7 +152,7 @@ func judged(c *Cluster, e *catalog.Entry) (first *catalog.Entry, refused catalog
 		owner := s.ByID(string(drop.GetOwner().GetId()))
 		switch {
 		case owner == nil:
-		case drop.GetAlone() && catalog.Sick(s, owner, v):
+		case drop.GetAlone() && s.ShouldFailOverIsolated(owner, v):
 			c.o.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", owner.Name)
 			c.reports.sick[owner.ID] = owner.Incarnation
 			refused = catalog.CopyNeeded
@@ -164,7 +164,7 @@ func judged(c *Cluster, e *catalog.Entry) (first *catalog.Entry, refused catalog
 }
 
 // isSick tells whether a heartbeat is to have no answer, so that the lease of its node ends and its copy takes over.
-func isSick(c *Cluster, s *catalog.State, b beat) bool {
+func (c *Cluster) withholdsLease(s *catalog.State, b beat) bool {
 	c.reports.Lock()
 	defer c.reports.Unlock()
 	if c.reports.sick[b.id] != b.incarnation {

@@ -16,7 +16,7 @@ import (
 // catalog compares that with the epochs of its shards.
 
 // kept returns what the node says of its data when it joins. Once it runs, that is what it had as a member.
-func kept(c *Cluster) (all []directory.Kept) {
+func (c *Cluster) storedShards() (all []directory.Kept) {
 	switch runs := c.hooks.Load() != nil; {
 	case c.o.Disk == nil && (runs || !c.before.brought):
 		return nil
@@ -38,7 +38,7 @@ func kept(c *Cluster) (all []directory.Kept) {
 const readPatience = time.Second
 
 // caughtUp tells whether this node has all entries of the catalog so far.
-func caughtUp(ctx context.Context, c *Cluster) bool {
+func (c *Cluster) caughtUp(ctx context.Context) bool {
 	read := func(patience time.Duration) bool {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
@@ -49,8 +49,8 @@ func caughtUp(ctx context.Context, c *Cluster) bool {
 
 // claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.
 // Else they would begin empty. It returns the shards that it has looked for. The catalog refuses a node that has not: catalog.HandedFirst.
-func claimHanded(ctx context.Context, c *Cluster) (sought []int) {
-	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.Restart().Stored) == 0 || !caughtUp(ctx, c) {
+func (c *Cluster) claimHanded(ctx context.Context) (sought []int) {
+	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.Restart().Stored) == 0 || !c.caughtUp(ctx) {
 		return nil
 	}
 	var all map[directory.Process]map[int]uint64
@@ -70,8 +70,8 @@ func claimHanded(ctx context.Context, c *Cluster) (sought []int) {
 }
 
 // keptAfter is kept, with the word that the disk lacks those of the sought shards which claimHanded has not found.
-func keptAfter(c *Cluster, sought []int) []directory.Kept {
-	all := kept(c)
+func (c *Cluster) storedShardsAfterSearch(sought []int) []directory.Kept {
+	all := c.storedShards()
 	c.store.with(func(s *catalog.State) {
 		for _, i := range sought {
 			a := s.Assignment(i)
@@ -103,15 +103,15 @@ func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[di
 
 // orphan tells whether this node has data of a cluster whose catalog it does not know, as its log is lost. Then it founds no
 // cluster, and joins no other one.
-func orphan(c *Cluster) bool {
+func (c *Cluster) isOrphan() bool {
 	id, _ := c.store.cluster()
-	return id == "" && c.id.Cluster != "" && len(kept(c)) > 0
+	return id == "" && c.id.Cluster != "" && len(c.storedShards()) > 0
 }
 
 // rebuild makes this node, which is an orphan, the only one of its cluster, with the data that its disk has. The settings
 // are those that it was started with.
-func rebuild(c *Cluster) error {
-	data, at := kept(c), time.Now().UnixMilli()
+func (c *Cluster) rebuildCatalog() error {
+	data, at := c.storedShards(), time.Now().UnixMilli()
 	found := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.initialSettings())...)
 	r, err := c.raft().Refound(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
@@ -132,7 +132,7 @@ func rebuild(c *Cluster) error {
 }
 
 // setAside puts the data away that this node has and the cluster does not want any more. The node joins with none.
-func setAside(c *Cluster) error {
+func (c *Cluster) moveDataAside() error {
 	where, err := c.o.Disk.SetAside()
 	if err != nil {
 		return fmt.Errorf("the cluster has given up the data in --dir %s, which cannot be moved aside: %w", c.o.Dir, err)
@@ -144,7 +144,7 @@ func setAside(c *Cluster) error {
 
 // begins returns the epochs of the shards if they begin with what this node has saved elsewhere than on a Disk: it founds
 // the cluster, or is the only one that is left of it.
-func begins(c *Cluster, found bool) (epochs []uint64) {
+func (c *Cluster) initialEpochs(found bool) (epochs []uint64) {
 	if found {
 		return slices.Repeat([]uint64{1}, c.o.Shards)
 	}
@@ -172,7 +172,7 @@ func (f *follower) expelled(d *directory.Directory) bool {
 }
 
 // diskMissing says what to do if this node has other data than its member, or none.
-func diskMissing(c *Cluster) error {
+func (c *Cluster) diskMissingError() error {
 	return fmt.Errorf("--dir %s does not have the data of this node's %d shards any more: put it back there. If it is lost for good, "+
 		"run `troupe cluster forget %s --host HOST --port PORT` against another node, so that a copy takes over if there is one, and start this one again; "+
 		"if there is no other node, give it another --dir",
@@ -182,7 +182,7 @@ func diskMissing(c *Cluster) error {
 var errRewind = errors.New("the cluster has lost its power, and this node's data cannot go back to the last moment that all disks have")
 
 // joined returns the error of an entry by which this node joins. With catalog.RewindFirst it has cut off its log, and may ask again.
-func joined(c *Cluster, r catalog.Result) error {
+func (c *Cluster) handleJoinResult(r catalog.Result) error {
 	if r.Refused == catalog.RewindFirst && c.o.Disk != nil && c.hooks.Load() == nil {
 		c.o.Logger.Warn("the cluster has lost its power: all nodes go back to the last moment that all disks have, so that no transaction is half there")
 		if err := c.o.Disk.Rewind(r.Move); err != nil {

@@ -33,7 +33,7 @@ func (c *Cluster) become(ctx, background context.Context) error {
 			return err
 		}
 		if c.o.Prepare != nil {
-			if c.before.brought, err = c.o.Prepare(ctx, begins(c, found)); err != nil {
+			if c.before.brought, err = c.o.Prepare(ctx, c.initialEpochs(found)); err != nil {
 				return err
 			}
 		}
@@ -49,7 +49,7 @@ func (c *Cluster) become(ctx, background context.Context) error {
 			return err
 		}
 		c.joining.Store(nil)
-		if orphan(c) {
+		if c.isOrphan() {
 			c.joining.Store(&c.id.Cluster)
 		}
 		c.membership.Forget()
@@ -78,7 +78,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 		}
 		if _, withCluster := c.present(); withCluster || found {
 			seen = time.Now()
-		} else if id, _ := c.store.cluster(); id == "" && time.Since(seen) > goneAfter && !orphan(c) {
+		} else if id, _ := c.store.cluster(); id == "" && time.Since(seen) > goneAfter && !c.isOrphan() {
 			return errGone
 		}
 		if m, ok := c.store.member(); ok && m.Incarnation == c.incarnation {
@@ -96,7 +96,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 			case errors.Is(err, catalog.NameTaken):
 				return c.nameTaken()
 			case errors.Is(err, catalog.GivenUp):
-				if err := setAside(c); err != nil {
+				if err := c.moveDataAside(); err != nil {
 					return err
 				}
 				continue
@@ -109,7 +109,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 			case errors.Is(err, catalog.HandedFirst):
 				news = "shards were handed over to this node just before it ended: looking for them on its disk"
 			case errors.Is(err, catalog.DiskMissing):
-				return diskMissing(c)
+				return c.diskMissingError()
 			case errors.Is(err, catalog.MayServe):
 				news = "the process that this node had before does not answer, and may still serve for a moment: waiting for its end"
 			case errors.Is(err, catalog.HeirFirst):
@@ -117,7 +117,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
 				return fmt.Errorf("the cluster does not take this node: %w", refusal)
 			case !found:
-				news = enteringNews(c, err)
+				news = c.joinProgress(err)
 			}
 		}
 		c.say(news)
@@ -126,7 +126,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 		case <-ctx.Done():
 			return fmt.Errorf("join the cluster: %w", ctx.Err())
 		case <-r.Done():
-			if raftAfter(c, r) == r {
+			if c.currentRaft(r) == r {
 				return fmt.Errorf("the catalog has stopped: %w", r.Err())
 			}
 		case <-time.After(waitEvery):
@@ -140,7 +140,7 @@ var errNobody = errors.New("no member answers")
 func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) error {
 	var sought []int
 	if !found {
-		sought = claimHanded(ctx, c)
+		sought = c.claimHanded(ctx)
 	}
 	at := time.Now().UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposePatience)
@@ -160,12 +160,12 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 	}
 	join := catalog.NewJoin(c.me(), c.had, at, settings...)
 	join.GetJoin().Ended = c.lastEnded()
-	catalog.Keep(join, keptAfter(c, sought))
+	catalog.Keep(join, c.storedShardsAfterSearch(sought))
 	if c.o.Disk != nil {
 		c.o.Disk.Restart().AddTo(join)
 	}
 	if r, err := c.proposeOnce(ctx, join); err == nil {
-		return joined(c, r)
+		return c.handleJoinResult(r)
 	}
 	last := errNobody
 	members := c.membership.Members()
@@ -181,7 +181,7 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 		c.joining.Store(&now)
 		r, err := c.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
 		if err == nil {
-			return joined(c, r)
+			return c.handleJoinResult(r)
 		}
 		last = err
 	}
@@ -189,9 +189,9 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 }
 
 // enteringNews says why the node is no member yet.
-func enteringNews(c *Cluster, err error) string {
+func (c *Cluster) joinProgress(err error) string {
 	news := c.quorumNews()
-	if orphan(c) {
+	if c.isOrphan() {
 		news = fmt.Sprintf("the catalog's log is missing in --dir %s, where data is: waiting for another node of the cluster, which has it. "+
 			"If there is none any more, `troupe cluster recover` goes on with the data of this one", c.o.Dir)
 	}
@@ -221,7 +221,7 @@ func (c *Cluster) quorumNews() string {
 			switch {
 			case m == nil:
 				away = append(away, "one that has left")
-			case forgot(c, m):
+			case c.restartedWithoutState(m):
 				away = append(away, m.Name+", which was started again without its --dir")
 			case m.ID == c.id.ID || c.nodes.alive(m.ID):
 				here = append(here, m.Name)
@@ -244,7 +244,7 @@ func (c *Cluster) quorumNews() string {
 }
 
 // forgot tells whether a member runs again without any memory of the cluster.
-func forgot(c *Cluster, m *catalog.Member) bool {
+func (c *Cluster) restartedWithoutState(m *catalog.Member) bool {
 	now, ok := c.nodes.of(m.ID)
 	return ok && now.Status == membership.Alive && now.Incarnation != m.Incarnation && now.ClusterID == ""
 }

@@ -36,7 +36,7 @@ func (c *Cluster) Run(h Hooks) {
 	c.done.Go(f.run)
 	c.done.Go(func() { marks.Lead(c.ctx, Marks{c}, c.o.Logger) })
 	if c.o.Witness {
-		c.done.Go(func() { attend(c, h.Deposed) })
+		c.done.Go(func() { c.witnessLoop(h.Deposed) })
 	}
 }
 
@@ -99,14 +99,14 @@ func (f *follower) look() {
 		if f.expelled(d) {
 			f.c.o.Logger.Error(errGivenUp.Error())
 		}
-		f.hooks.Functions(Functions(f.c))
+		f.hooks.Functions(f.c.Functions())
 		f.hooks.Follow(d)
 		f.c.applied(d.Epoch)
 		f.tell(d)
 		f.last = d
 	}
 	f.judge(d)
-	if !f.deposed && deposed(f.c) {
+	if !f.deposed && f.c.superseded() {
 		f.deposed = true
 		f.c.o.Logger.Warn("another node has taken over this one's shards while it did not answer: its part in the cluster is over")
 		f.hooks.Deposed()
@@ -130,7 +130,7 @@ func (f *follower) configure() {
 }
 
 // Functions returns the libraries of functions that this node's replica of the catalog has.
-func Functions(c *Cluster) (f *catalog.Functions) {
+func (c *Cluster) Functions() (f *catalog.Functions) {
 	c.store.with(func(s *catalog.State) { f = s.Functions() })
 	return f
 }

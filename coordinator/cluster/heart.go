@@ -205,7 +205,7 @@ func (c *Cluster) joinAgain() {
 		if !c.leaving.Swap(true) {
 			c.o.Logger.Error(errGivenUp.Error())
 		}
-	case errors.Is(err, catalog.StaleIncarnation) && deposedSoon(c): // its follower says so
+	case errors.Is(err, catalog.StaleIncarnation) && c.awaitSuperseded(): // its follower says so
 	case errors.Is(err, catalog.StaleIncarnation):
 		c.o.Logger.Error("the cluster has gone on without this process: it was out of the leader's reach and was taken over, "+
 			"or another process has its place, as no two nodes may have one --name or one --dir", "node", c.o.Name)

@@ -56,12 +56,12 @@ func (c *Cluster) meet(ctx, background context.Context) (found bool, err error) 
 		case <-ctx.Done():
 			return false, fmt.Errorf("look for other nodes on this machine: %w", ctx.Err())
 		case <-time.After(waitEvery):
-			c.say(lookingNews(c))
+			c.say(c.discoveryProgress())
 		}
 	}
 }
 
-func lookingNews(c *Cluster) string {
+func (c *Cluster) discoveryProgress() string {
 	others, _ := c.present()
 	others = slices.DeleteFunc(others, func(name string) bool { return name == c.o.Name })
 	if len(others) == 0 {
@@ -146,14 +146,14 @@ func (c *Cluster) meetAt(ctx context.Context) (found bool, err error) {
 		switch why := calls.err(); {
 		case withCluster:
 			return false, nil
-		case c.o.Expect > 0 && len(alive) >= c.o.Expect && founder(c) == c.o.Name:
+		case c.o.Expect > 0 && len(alive) >= c.o.Expect && c.bootstrapCandidate() == c.o.Name:
 			if c.elect(ctx) {
 				return true, nil
 			}
 		case len(alive) < 2 && refused(why):
 			return false, fmt.Errorf("no node to join takes this one: %w", words(why))
 		default:
-			c.say(meetingNews(c, alive, why))
+			c.say(c.seedProgress(alive, why))
 		}
 		select {
 		case <-ctx.Done():
@@ -207,7 +207,7 @@ func words(err error) error {
 }
 
 // meetingNews says what is being waited for.
-func meetingNews(c *Cluster, alive []string, why error) string {
+func (c *Cluster) seedProgress(alive []string, why error) string {
 	switch here := len(alive); {
 	case here < 2 && why != nil:
 		return "nobody to join yet: " + words(why).Error()
@@ -219,14 +219,14 @@ func meetingNews(c *Cluster, alive []string, why error) string {
 	case here < c.o.Expect:
 		return fmt.Sprintf("%d of %d nodes are here (%s)", here, c.o.Expect, strings.Join(alive, ", "))
 	}
-	if first := founder(c); first != "" {
+	if first := c.bootstrapCandidate(); first != "" {
 		return "waiting for " + first + " to found the cluster"
 	}
 	return "only witnesses are here (" + strings.Join(alive, ", ") + "): start a node that keeps keys"
 }
 
 // founder returns the name of the node that is to found the cluster, of those that are up; "": all are witnesses.
-func founder(c *Cluster) string {
+func (c *Cluster) bootstrapCandidate() string {
 	for _, m := range c.membership.Members() { // in the order of names
 		if m.Status == membership.Alive && !m.Witness {
 			return m.Name

@@ -134,7 +134,7 @@ func (l *leader) acknowledge(beats []beat) {
 	l.c.store.with(func(s *catalog.State) {
 		epoch = s.Epoch()
 		for i, b := range beats {
-			if !isSick(l.c, s, b) {
+			if !l.c.withholdsLease(s, b) {
 				answers[i] = l.arbiter.Heartbeat(s, b.id, b.incarnation, l.c.now())
 			}
 		}
@@ -170,7 +170,7 @@ func (l *leader) tick() {
 		if l.c.asked.Swap(false) {
 			l.controller.Rebalance(l.c.now())
 		}
-		actions = l.controller.Decide(s, view(l.c, &st))
+		actions = l.controller.Decide(s, l.c.leaderView(&st))
 	})
 	for _, e := range entries {
 		l.propose(e)
@@ -245,7 +245,7 @@ func (l *leader) change(a catalog.ConfChange) {
 }
 
 // view returns what this node knows as the leader. The caller holds the mutex of the reports.
-func view(c *Cluster, st *replica.Status) catalog.View {
+func (c *Cluster) leaderView(st *replica.Status) catalog.View {
 	return catalog.View{
 		Now: c.now(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &c.reports.loads,
 		Alive: func(id string) bool { return id == c.id.ID || c.nodes.alive(id) },

@@ -20,7 +20,7 @@ var errNoMarks = errors.New("the node takes no part in marks")
 
 // Last implements marks.Catalog.
 func (m Marks) Last() (last catalog.Mark) {
-	m.Of.store.with(func(s *catalog.State) { last = catalog.LastMark(s) })
+	m.Of.store.with(func(s *catalog.State) { last = s.LastRecoveryPoint() })
 	return last
 }
 
@@ -75,7 +75,7 @@ func (m Marks) asked(ctx context.Context, _ transport.From, payload []byte) ([]b
 
 // survivor tells whether gossip sees a process with keys that the catalog has. It may be down only because the catalog had no leader,
 // and may have acknowledged more than the last mark has.
-func survivor(c *Cluster, s *catalog.State) bool {
+func (c *Cluster) hasSurvivor(s *catalog.State) bool {
 	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
 		now, ok := c.nodes.of(m.ID)
 		return ok && !m.Witness && now.Status == membership.Alive && now.Incarnation == m.Incarnation

@@ -76,7 +76,7 @@ func (c *Cluster) handle() {
 func (c *Cluster) startMembership() error {
 	var err error
 	origin, _ := c.store.origin()
-	if orphan(c) {
+	if c.isOrphan() {
 		origin = c.id.Cluster
 	}
 	c.membership, err = membership.Start(membership.Config{

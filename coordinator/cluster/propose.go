@@ -69,7 +69,7 @@ func (c *Cluster) proposeAt(ctx context.Context, addr string, kind transport.Kin
 
 // proposeHere proposes at this replica, which leads.
 func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	if first, refused := judged(c, e); refused != catalog.Accepted {
+	if first, refused := c.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if first != nil {
 		if r, err := c.proposeHere(ctx, first); err != nil {
@@ -173,7 +173,7 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 		}
 		// The leader usually knows better than the node itself what is lost with the last process. The last count wins.
 		join.At = time.Now().UnixMilli()
-		addKeys(c, join)
+		c.addKeyCounts(join)
 	}
 	r, err := c.proposeHere(ctx, e)
 	if err != nil {
@@ -183,7 +183,7 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 }
 
 // addKeys adds to the entry how many keys the shards of a node that comes back had.
-func addKeys(c *Cluster, join *troupev1.CatalogJoin) {
+func (c *Cluster) addKeyCounts(join *troupev1.CatalogJoin) {
 	c.store.with(func(s *catalog.State) {
 		m := s.ByID(string(join.GetMember().GetId()))
 		if m == nil {
@@ -198,7 +198,7 @@ func addKeys(c *Cluster, join *troupev1.CatalogJoin) {
 }
 
 // SwapSettings sets the settings after if the cluster has the settings before, both pairs of name and value.
-func SwapSettings(ctx context.Context, c *Cluster, before, after []string) (swapped bool, err error) {
+func (c *Cluster) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
 	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
 		return false, nil
 	}

@@ -69,8 +69,8 @@ func (c *Cluster) Recover(ctx context.Context) error {
 		return errUnderWay
 	}
 	defer c.recovering.Unlock()
-	if orphan(c) {
-		return rebuild(c)
+	if c.isOrphan() {
+		return c.rebuildCatalog()
 	}
 	if err := c.lostQuorum(); err != nil {
 		return err
@@ -167,7 +167,7 @@ func (c *Cluster) refound() error {
 		c.store.change(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()
-			next := catalog.Restarted(s, c.id.ID, restart)
+			next := s.AfterRestart(c.id.ID, restart)
 			if err = next.Recover(newID(), c.here, &c.reports.loads, time.Now().UnixMilli()); err == nil {
 				*s = *next
 			}

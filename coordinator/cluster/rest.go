@@ -15,11 +15,11 @@ var ErrNobodyStays = errors.New("no other node stays")
 
 // Rest tells the others that this node is about to end, and will be back soon, with the same disk. It returns once the catalog goes
 // on without the node: another one leads it, and most of those who vote are others. Stay takes it back.
-func Rest(asked context.Context, c *Cluster) error {
+func (c *Cluster) Rest(asked context.Context) error {
 	ctx, cancel := context.WithCancelCause(asked)
 	defer cancel(nil)
 	c.done.Go(func() {
-		for ctx.Err() == nil && !Alone(c) {
+		for ctx.Err() == nil && !c.IsLastMember() {
 			time.Sleep(resumeEvery)
 		}
 		cancel(ErrNobodyStays)
@@ -32,7 +32,7 @@ func Rest(asked context.Context, c *Cluster) error {
 	if err != nil {
 		return err
 	}
-	for needed(c) || c.store.directory().Epoch < r.Epoch { // what it has taken over until then is to be lent too
+	for c.neededForQuorum() || c.store.directory().Epoch < r.Epoch { // what it has taken over until then is to be lent too
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -45,14 +45,14 @@ func Rest(asked context.Context, c *Cluster) error {
 }
 
 // Alone tells whether no other member that can have shards is up and stays so.
-func Alone(c *Cluster) bool {
+func (c *Cluster) IsLastMember() bool {
 	return !slices.ContainsFunc(c.store.directory().Members, func(m directory.Member) bool {
 		return m.ID != c.id.ID && m.Takes() && c.nodes.alive(m.ID)
 	})
 }
 
 // needed tells whether the catalog stands still without this node.
-func needed(c *Cluster) bool {
+func (c *Cluster) neededForQuorum() bool {
 	st := c.raft().Status()
 	others := 0
 	for _, id := range st.Conf.Voters {
@@ -64,4 +64,4 @@ func needed(c *Cluster) bool {
 }
 
 // Depart tells others that this node ends now. It is a member still.
-func Depart(c *Cluster) error { return c.membership.Leave() }
+func (c *Cluster) AnnounceShutdown() error { return c.membership.Leave() }

@@ -14,7 +14,7 @@ type Waiting struct{ c *Cluster }
 // Directory returns the catalog as the node's last process knew it, nil: it knew none. If that is lost, it has what can be
 // told from the disk.
 func (w Waiting) Directory() *directory.Directory {
-	if !orphan(w.c) {
+	if !w.c.isOrphan() {
 		return w.c.Directory()
 	}
 	me := w.c.me().Member
@@ -23,7 +23,7 @@ func (w Waiting) Directory() *directory.Directory {
 		Slots: directory.Even(w.c.id.Shards), ClusterID: w.c.id.Cluster, Cluster: w.c.o.Cluster, Self: me.Number,
 		Members: []directory.Member{me}, Assignments: make([]directory.Assignment, w.c.id.Shards),
 	}
-	for _, k := range kept(w.c) {
+	for _, k := range w.c.storedShards() {
 		if k.Shard < len(d.Assignments) {
 			d.Assignments[k.Shard] = directory.Assignment{Owner: me.Number, Epoch: k.Epoch}
 		}
@@ -33,8 +33,8 @@ func (w Waiting) Directory() *directory.Directory {
 
 // Missing returns what Recover would give up.
 func (w Waiting) Missing() Missing {
-	if orphan(w.c) {
-		return Missing{Nodes: []string{"all others that there were"}, Shards: w.c.id.Shards - len(kept(w.c)), Keys: Unknown}
+	if w.c.isOrphan() {
+		return Missing{Nodes: []string{"all others that there were"}, Shards: w.c.id.Shards - len(w.c.storedShards()), Keys: Unknown}
 	}
 	return w.c.Missing()
 }

@@ -13,7 +13,7 @@ import (
 // attend runs at a witness until it stops. Once all nodes that had shards have ended, and none has its data on a disk, it makes
 // the witness forget the cluster, and calls over. Else the next nodes would wait for the last ones, in place of founding a cluster
 // with what those have saved.
-func attend(c *Cluster, over func()) {
+func (c *Cluster) witnessLoop(over func()) {
 	var since time.Time // when nobody was there any more
 	for {
 		select {
@@ -21,7 +21,7 @@ func attend(c *Cluster, over func()) {
 			return
 		case <-time.After(waitEvery):
 		}
-		switch there, left := keepers(c); {
+		switch there, left := c.dataNodeStatus(); {
 		case there:
 			since = time.Time{}
 		case since.IsZero() && !left:
@@ -36,7 +36,7 @@ func attend(c *Cluster, over func()) {
 }
 
 // keepers tells whether a member that keeps keys is up, or will be back with them; if not, whether all have said that they end.
-func keepers(c *Cluster) (there, left bool) {
+func (c *Cluster) dataNodeStatus() (there, left bool) {
 	left = true
 	for _, m := range c.store.directory().Members {
 		now, known := c.nodes.of(m.ID)

@@ -85,7 +85,7 @@ func (g *Group) startAbreast(t *Tx, hurries bool) {
 			continue
 		}
 		p.over = false
-		restart(t.env, p.run, call, hurries, false)
+		t.env.resetRun(p.run, call, hurries, false)
 		p.run.abreast = true
 	}
 }

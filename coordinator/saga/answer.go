@@ -128,7 +128,7 @@ func (c *Coordinator) keepFor(away *link) {
 
 // KeepOutcome tells the participants of a saga that is committed to keep that, as its coordinator is given up: one that it has not
 // told will ask the others. Each is tried once, whatever panics.
-func KeepOutcome(c *Coordinator) {
+func (c *Coordinator) RetainOutcome() {
 	if c.phase != committing {
 		return
 	}

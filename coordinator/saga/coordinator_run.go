@@ -56,12 +56,12 @@ type abandoned struct{}
 // stops rather than take long.
 func (e *Env) start(call *Call, hurries, withWorkspace bool) *run {
 	r := &run{}
-	restart(e, r, call, hurries, withWorkspace)
+	e.resetRun(r, call, hurries, withWorkspace)
 	return r
 }
 
 // restart is start with the memory of a run that has ended.
-func restart(e *Env, r *run, call *Call, hurries, withWorkspace bool) {
+func (e *Env) resetRun(r *run, call *Call, hurries, withWorkspace bool) {
 	*r = run{
 		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, hurries: hurries, copying: copying{copies: withWorkspace},
 		tx: Tx{buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0], index: r.tx.index}},

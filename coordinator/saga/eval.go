@@ -51,10 +51,10 @@ type scriptRun struct {
 }
 
 // eval is EVAL and EVAL_RO.
-func eval(t *Tx) { runScript(t, script.Request{Body: t.Args[1]}) }
+func eval(t *Tx) { t.runScript(script.Request{Body: t.Args[1]}) }
 
 // evalSHA is EVALSHA and EVALSHA_RO.
-func evalSHA(t *Tx) { runScript(t, script.Request{SHA: t.Args[1]}) }
+func evalSHA(t *Tx) { t.runScript(script.Request{SHA: t.Args[1]}) }
 
 // fcall is FCALL and FCALL_RO.
 func fcall(t *Tx) {
@@ -63,7 +63,7 @@ func fcall(t *Tx) {
 		t.Out.Error(errNoFunction)
 		return
 	}
-	runScript(t, script.Request{Function: f})
+	t.runScript(script.Request{Function: f})
 }
 
 // Functions returns the libraries as this transaction sees them.
@@ -78,7 +78,7 @@ func (t *Tx) Functions() *script.Functions {
 func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
 
 // InScript tells whether a script has called the command that runs now.
-func InScript(t *Tx) bool { return t.scripted }
+func (t *Tx) InScript() bool { return t.scripted }
 
 // Complete gives a request what the command with these words says beside its code: keys, arguments, and whether it only reads.
 func Complete(req *script.Request, cmd *command.Info, args [][]byte) reply.Error {
@@ -99,7 +99,7 @@ func Complete(req *script.Request, cmd *command.Info, args [][]byte) reply.Error
 }
 
 // beginScript makes t the transaction of a script, and returns the script's flags.
-func beginScript(t *Tx, what *script.Request) script.Flags {
+func (t *Tx) beginScript(what *script.Request) script.Flags {
 	if t.script == nil {
 		t.script = &scriptRun{}
 	}
@@ -110,12 +110,12 @@ func beginScript(t *Tx, what *script.Request) script.Flags {
 	return flags
 }
 
-func runScript(t *Tx, what script.Request) {
+func (t *Tx) runScript(what script.Request) {
 	if why := Complete(&what, t.Cmd, t.Args); why != "" {
 		t.Out.Error(why)
 		return
 	}
-	flags := beginScript(t, &what)
+	flags := t.beginScript(&what)
 	req, caller := &t.script.req, &t.script.caller
 	if t.Call.Gate != nil && !caller.readOnly {
 		if why := t.Call.Gate(withDeclared(0, flags) | command.Stale); why != "" {

@@ -17,7 +17,7 @@ type Proxy struct{ c *scriptCaller }
 
 // NewProxy returns the proxy of a script in this run of a program.
 func NewProxy(t *Tx, req *script.Request) Proxy {
-	beginScript(t, req)
+	t.beginScript(req)
 	t.script.caller.running = &runningScript{} // which SCRIPT KILL does not know
 	return Proxy{&t.script.caller}
 }

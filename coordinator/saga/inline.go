@@ -138,7 +138,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	r.record(call.Out)
 	if len(call.Queue) > 0 { // who waits for several keys is served from the one that was ready first
 		for i := range r.keys {
-			engine.ServeLate(r.env.Shards[r.keys[i].shard].Engine, r.env.Pulse.Wall)
+			r.env.Shards[r.keys[i].shard].Engine.ServeReadyAfterTxn(r.env.Pulse.Wall)
 		}
 	}
 	r.have.each(func(i int) { r.env.Shards[i].Engine.ServeReady() })
@@ -183,7 +183,7 @@ func (r *Runner) release() {
 	c := &r.recording
 	r.have.each(func(i int) { // all of them before another goroutine owns one
 		e := r.env.Shards[i].Engine
-		c.copies = engine.TakeChanges(e, c.copies)
+		c.copies = e.DrainInvalidations(c.copies)
 		e.Settle()
 	})
 	if len(c.copies) > 0 {
@@ -296,7 +296,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 	} else {
 		e.Step(&r.request, nil)
 	}
-	if engine.Left(e) {
+	if e.Abandoned() {
 		panic(escalate{})
 	}
 	return e
@@ -304,7 +304,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 
 // stepEach runs a step on many keys.
 func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
-	if engine.LockedAny(e, t.DB, s.Each, t.Now) {
+	if e.MustWaitForAny(t.DB, s.Each, t.Now) {
 		panic(escalate{})
 	}
 	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s)}

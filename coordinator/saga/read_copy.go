@@ -13,7 +13,7 @@ var makers = shard.Makers()
 // ReadCopy runs a command that reads one key on a copy of its shard, and tells whether it could. Only its log may change a copy,
 // so the command runs in a workspace with the key's value. Large values are left to the owner, and so are keys that soon expire, as
 // the owner's clock decides that.
-func ReadCopy(e *Env, from *keyspace.Keyspace, r *engine.Request) bool {
+func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
 	if r.Cmd.Flags&command.ReadOnly == 0 || !e.inWorkspace[r.Cmd.ID] {
 		return false
 	}

@@ -52,7 +52,7 @@ func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Write
 	d.source = strings.Split(strings.TrimRight(string(req.Body), "\r\n"), "\n")
 	own := *req
 	own.Caller = d
-	return runOn(d.m, &own, c, out)
+	return d.m.runRequest(&own, c, out)
 }
 
 // Call implements Caller.
@@ -80,7 +80,7 @@ func (d *debugger) CheckACL(args [][]byte) (known, allowed bool) {
 }
 
 // debuggerOf returns the debugger of the present run, nil if it has none.
-func debuggerOf(m *vm) *debugger {
+func (m *vm) activeDebugger() *debugger {
 	d, _ := m.req.Caller.(*debugger)
 	return d
 }
@@ -175,9 +175,9 @@ func (d *debugger) converse() (aborted bool) {
 }
 
 // debugFunctions returns redis.breakpoint and redis.debug, which do nothing unless the script is debugged.
-func debugFunctions(m *vm) (breakpoint, debug lua.LGFunction) {
+func (m *vm) debugFunctions() (breakpoint, debug lua.LGFunction) {
 	breakpoint = func(L *lua.LState) int {
-		d := debuggerOf(m)
+		d := m.activeDebugger()
 		if d != nil {
 			d.asked = true
 		}
@@ -185,7 +185,7 @@ func debugFunctions(m *vm) (breakpoint, debug lua.LGFunction) {
 		return 1
 	}
 	debug = func(L *lua.LState) int {
-		if d := debuggerOf(m); d != nil {
+		if d := m.activeDebugger(); d != nil {
 			text := fmt.Appendf(nil, "<debug> line %d: ", d.here().line)
 			for i := 1; i <= L.GetTop(); i++ {
 				if i > 1 {

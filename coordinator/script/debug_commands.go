@@ -204,7 +204,7 @@ func (d *debugger) eval(code string) {
 	defer m.L.Close()
 	req.MaxSteps = loadSteps
 	m.begin(&req, c)
-	switch err := callScript(m, c); {
+	switch err := m.callScript(c); {
 	case isAbort(m.ended):
 		panic(m.ended)
 	case m.ended != nil:

@@ -20,7 +20,7 @@ const (
 )
 
 func (m *vm) redisLibrary() *lua.LTable {
-	breakpoint, debug := debugFunctions(m)
+	breakpoint, debug := m.debugFunctions()
 	t := m.table(library{
 		"call":               m.redisCall,
 		"pcall":              m.redisPcall,

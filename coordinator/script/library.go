@@ -101,7 +101,7 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	case isAbort(m.ended):
 		return nil, errLoadTimeout
 	case err != nil:
-		return nil, reply.Error("ERR Error registering functions: " + oneLine(errorText(m, m.caught(err))))
+		return nil, reply.Error("ERR Error registering functions: " + oneLine(m.errorText(m.caught(err))))
 	case len(r.functions) == 0:
 		return nil, reply.Error("ERR No functions registered")
 	}

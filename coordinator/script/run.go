@@ -113,13 +113,13 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 		return nil
 	}
 	m, pool := e.interpreter(req.Function != nil)
-	err = runOn(m, req, c, out)
+	err = m.runRequest(req, c, out)
 	pool.give(m)
 	return err
 }
 
 // runOn is Run with the code of the request and an interpreter.
-func runOn(m *vm, req *Request, c *compiled, out *reply.Writer) error {
+func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	name, flags := c.sha, c.flags
 	if f := req.Function; f != nil {
 		name, flags = f.Name, f.Flags
@@ -165,7 +165,7 @@ func (m *vm) begin(req *Request, c *compiled) {
 }
 
 // callScript runs a script, and leaves its result on the stack.
-func callScript(m *vm, c *compiled) error {
+func (m *vm) callScript(c *compiled) error {
 	m.keys.fill(m.L, m.req.Keys)
 	m.argv.fill(m.L, m.req.Args)
 	if m.last.script != c {
@@ -220,7 +220,7 @@ func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 	if m.host != nil {
 		err = m.host.call(m.req.Function, c)
 	} else {
-		err = callScript(m, c)
+		err = m.callScript(c)
 	}
 	if err != nil {
 		v := m.caught(err)
@@ -281,7 +281,7 @@ func (m *vm) caught(err error) lua.LValue {
 
 // replyError appends an error that the script or function with this name did not catch.
 func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
-	text := errorText(m, v)
+	text := m.errorText(v)
 	if at := m.raised; at.known {
 		text += " script: " + name + ", on " + at.source + ":" + strconv.Itoa(at.line) + "."
 	}
@@ -289,7 +289,7 @@ func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 }
 
 // errorText returns the value of an error as a Redis error, with its code.
-func errorText(m *vm, v lua.LValue) string {
+func (m *vm) errorText(v lua.LValue) string {
 	t, ok := v.(*lua.LTable)
 	if !ok {
 		return "ERR " + m.tostring(m.L, v)

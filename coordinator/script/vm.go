@@ -91,7 +91,7 @@ func (m *vm) openHelpers() {
 		helperDo:        closed(m.L.NewFunction(m.redisDo)),
 		helperReply:     closed(m.L.NewFunction(m.redisReply)),
 		helperStop: closed(m.L.NewFunction(func(L *lua.LState) int {
-			debuggerOf(m).statement(L)
+			m.activeDebugger().statement(L)
 			return 0
 		})),
 	}

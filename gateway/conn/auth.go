@@ -42,7 +42,7 @@ func auth(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoPass)
 		return
 	}
-	if err := session.Login(s, r, name, string(password)); err != "" {
+	if err := s.Login(r, name, string(password)); err != "" {
 		r.Out.Error(err)
 		return
 	}

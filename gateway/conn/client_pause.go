@@ -80,12 +80,12 @@ func clientPauseHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 
 func pause(srv *session.Server, args [][]byte) {
 	d := time.Duration(min(numberOf(args[2]), maxPause.Milliseconds())) * time.Millisecond
-	session.Pause(srv, d, len(args) > 3 && sameWord(args[3], "write"))
+	srv.PauseClients(d, len(args) > 3 && sameWord(args[3], "write"))
 }
 
 func clientUnpause(s *session.Session, r *session.LocalCall) {
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		session.Unpause(s.Server)
+		s.Server.UnpauseClients()
 		if silent := s.Server.Silent(a); silent != "" {
 			r.Out.Error(errSilent(silent, "its clients may still wait"))
 			return
@@ -95,6 +95,6 @@ func clientUnpause(s *session.Session, r *session.LocalCall) {
 }
 
 func clientUnpauseHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	session.Unpause(srv)
+	srv.UnpauseClients()
 	w.OK()
 }

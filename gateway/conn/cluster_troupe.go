@@ -329,7 +329,7 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	c := session.Operable(s.Server)
+	c := s.Server.Recoverer()
 	if c == nil {
 		r.Out.Error(cmp.Or(s.Server.Loading(), errAlone))
 		return
@@ -393,7 +393,7 @@ func troupeRebalance(s *session.Session, r *session.LocalCall) {
 }
 
 func troupeStatus(s *session.Session, r *session.LocalCall) {
-	c := session.Operable(s.Server)
+	c := s.Server.Recoverer()
 	switch why := s.Server.Loading(); {
 	case c == nil && why != "":
 		r.Out.Error(why)

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/session"
 )
 
 func TestSettingsReachAllShards(t *testing.T) {
@@ -41,7 +40,7 @@ func TestMaxMemory(t *testing.T) {
 	c.expect("SET k v", "+OK")
 	c.expect("MULTI", "+OK")
 	c.expect("SET k w", "+QUEUED")
-	session.Sample(g.Server, 1)
+	g.Server.Sample(1)
 	other.expect("CONFIG SET maxmemory 1", "+OK")
 	c.expect("EXEC", "-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.")
 	c.expect("SET k w", "-OOM command not allowed when used memory > 'maxmemory'.")

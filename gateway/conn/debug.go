@@ -185,7 +185,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 	}
 	if sameWord(args[1], "pause-cron") {
 		paused := leadingInt(args[2]) != 0
-		session.PauseReaping(srv, paused)
+		srv.PauseReaping(paused)
 		setActiveExpire(srv, !paused)
 		return
 	}

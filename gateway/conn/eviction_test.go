@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/troupedb/troupe/gateway/session"
 )
 
 func TestLatencyTellsOfEvictions(t *testing.T) {
@@ -56,7 +54,7 @@ func TestClientsAreEvicted(t *testing.T) {
 // A client goes as soon as it takes too much, by a large word that it has only begun or by many small things.
 func TestClientsAreEvictedAtOnce(t *testing.T) {
 	g := node(t)
-	session.PauseReaping(g.Server, true)
+	g.Server.PauseReaping(true)
 	c, large, watcher := dial(t, g), dial(t, g), dial(t, g)
 	c.expect("CONFIG SET maxmemory-clients 100000", "+OK")
 	if _, err := large.c.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
@@ -77,7 +75,7 @@ func TestClientsAreEvictedAtOnce(t *testing.T) {
 func TestBuffersCountWhileTheyAreThere(t *testing.T) {
 	const queued = 30 << 20
 	g := node(t)
-	session.PauseReaping(g.Server, true)
+	g.Server.PauseReaping(true)
 	c, large := dial(t, g), dial(t, g)
 	c.expect("CONFIG SET maxmemory 100gb", "+OK")
 	large.expect("MULTI", "+OK")

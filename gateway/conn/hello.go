@@ -75,7 +75,7 @@ func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
 		more := len(r.Args) - 1 - i
 		switch {
 		case is(r, i, "auth") && more >= 2:
-			if err := session.Login(s, r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
+			if err := s.Login(r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
 				return err
 			}
 			i += 2

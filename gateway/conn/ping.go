@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -30,7 +29,7 @@ func ping(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.WrongArity("ping"))
 		return
 	}
-	if (r.Tx == nil || !saga.InScript(r.Tx)) && s.Subs > 0 && !r.Out.Resp3() {
+	if (r.Tx == nil || !r.Tx.InScript()) && s.Subs > 0 && !r.Out.Resp3() {
 		r.Out.Array(2)
 		r.Out.BulkString("pong")
 		if len(r.Args) == 2 {

@@ -70,7 +70,7 @@ func (d *debugger) End() {
 func (d *debugger) Take(s *session.Session, r *session.LocalCall) {
 	s.Conn.EndOnHangup = true
 	r.Later(s, func(done func(any)) {
-		turn := debugTurn{submit: session.Aside(s), done: done}
+		turn := debugTurn{submit: s.Submitter(), done: done}
 		if d.turns == nil {
 			d.turns, d.turn = make(chan debugTurn, 1), turn
 			d.calls = debuggedCalls{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}

@@ -143,7 +143,7 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	limits, s := srv.Limits.Load(), &srv.Samples
 	_, unsent := s.Buffers()
 	return figures.Vitals{
-		Import: srv.Importer.Figures(), FewCopies: session.FewCopies(srv, limits),
+		Import: srv.Importer.Figures(), FewCopies: srv.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,

@@ -32,7 +32,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	srv, name := c.cfg.Server, cmp.Or(asked.User, acl.DefaultName)
-	switch user, err := session.Authenticate(srv, r.RemoteAddr, name, asked.Password); err {
+	switch user, err := srv.Authenticate(r.RemoteAddr, name, asked.Password); err {
 	case "":
 		answer(w, map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(loginLasts).Unix())})
 	case session.ErrBarred:

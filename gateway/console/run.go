@@ -140,7 +140,7 @@ func (c *Console) flush(o *order, info *command.Info, args [][]byte) outcome {
 
 // ask sends the command to this node, as a client that is logged in as the order's user.
 func (c *Console) ask(o *order, args [][]byte) outcome {
-	sock, err := c.cfg.Connect(session.OpenAs(&c.cfg.Server.Ports.Plain, o.user, o.remote))
+	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(o.user, o.remote))
 	if err != nil {
 		return failed("This node does not take connections: " + err.Error())
 	}

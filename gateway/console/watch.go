@@ -200,7 +200,7 @@ func (w *watcher) look(ctx context.Context) *view {
 
 // status returns what the catalog says. What only its leader knows is missing if that does not answer at once.
 func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
-	if c := session.Operable(w.srv); c != nil {
+	if c := w.srv.Recoverer(); c != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusWait)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {

@@ -21,7 +21,7 @@ func Reload(e *engine.Engine, index, shards int, cfg *engine.Config) error {
 	if err != nil {
 		return err
 	}
-	if engine.Reload(e, c.Shards[index]) {
+	if e.Reload(c.Shards[index]) {
 		c.Shards[index] = nil
 	}
 	c.Close()

@@ -77,7 +77,7 @@ func psync(s *session.Session, r *session.LocalCall) {
 		id = string(r.Args[1])
 		next, ok = num.ParseInt(r.Args[2])
 	}
-	switch link, master := session.LinkOf(s), s.Server.Limits.Load().Master; {
+	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Master; {
 	case link.Role != session.RoleClient:
 	case !ok:
 		r.Out.Error(reply.ErrNotInteger)
@@ -106,7 +106,7 @@ func replconf(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	link := session.LinkOf(s)
+	link := s.LinkCopy()
 	for pair := range slices.Chunk(r.Args[1:], 2) {
 		switch {
 		case engine.IsWord(pair[0], "ACK"): // has no reply

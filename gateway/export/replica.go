@@ -53,7 +53,7 @@ type replica struct {
 
 // admit makes a session a replica's. It resumes the stream with this ID at an offset, if that is possible.
 func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64) (r *replica, resumes bool) {
-	r = &replica{x: x, session: s, link: session.LinkOf(s), acks: acks}
+	r = &replica{x: x, session: s, link: s.LinkCopy(), acks: acks}
 	r.enter(stateWaiting)
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -13,7 +13,6 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/gateway/resp"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
@@ -34,7 +33,7 @@ type applier struct {
 // newApplier opens a session, which CLIENT LIST shows with this address. Commands that were sent run to their end when the job
 // stops, so that none comes after a client's write.
 func newApplier(j *job, addr string) (*applier, error) {
-	c, err := j.Connect(session.OpenMaster(j.Server, addr))
+	c, err := j.Connect(j.Server.UpstreamOpener(addr))
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type attempt struct {
 }
 
 // runAttempt returns why the attempt has ended.
-func runAttempt(j *job, o *origin) error {
+func (j *job) runAttempt(o *origin) error {
 	v, err := o.look(j.ctx, j.report().Source.Masters)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/wire"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -94,7 +93,7 @@ func (c *checker) run() error {
 }
 
 func (c *checker) connect(ctx context.Context) error {
-	conn, err := c.job.Connect(session.OpenMaster(c.job.Server, "check:0"))
+	conn, err := c.job.Connect(c.job.Server.UpstreamOpener("check:0"))
 	if err != nil {
 		return err
 	}

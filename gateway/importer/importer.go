@@ -84,7 +84,7 @@ func (im *Importer) Stop() {
 func (im *Importer) Changed() {
 	m := im.master()
 	if m != nil && (im.follows == nil || m.State == session.MasterLoading) {
-		session.Demote(im.Server)
+		im.Server.UnblockForImport()
 	}
 	im.announce(im.follows, m)
 	im.follows = m

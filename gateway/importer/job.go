@@ -92,7 +92,7 @@ func (j *job) followSource() error {
 	}
 	j.disconnected() // an earlier process may have had the link
 	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
-		err = runAttempt(j, newOrigin(j.Server, u))
+		err = j.runAttempt(newOrigin(j.Server, u))
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}

@@ -161,7 +161,7 @@ func (j *job) confirmKeyCount() error {
 	if loaded.Applied > 0 { // commands of an AOF have added and removed keys
 		return nil
 	}
-	conn, err := j.Connect(session.OpenMaster(j.Server, "import:0"))
+	conn, err := j.Connect(j.Server.UpstreamOpener("import:0"))
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (s sink) put(k kind, name, help string, value float64, labels ...string) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(to chan<- prometheus.Metric) {
-	session.Inspect(c.srv, func() { c.collect(sink{to}) })
+	c.srv.Inspect(func() { c.collect(sink{to}) })
 }
 
 func (c *collector) collect(s sink) {

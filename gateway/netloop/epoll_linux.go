@@ -299,7 +299,7 @@ func (l *loop) turn(n int) {
 		l.runAgain()
 		l.runPosted()
 		handled += n
-		if n = gather(l, handled); n == 0 {
+		if n = l.pollMore(handled); n == 0 {
 			break
 		}
 	}

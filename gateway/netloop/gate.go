@@ -50,7 +50,7 @@ func (o *outlet) waits() bool { return o.held != nil || o.W.After != 0 }
 // returns up to where the log is safe.
 func (o *outlet) sift() (safe uint64) {
 	if o.turns {
-		changelog.PassSoon(o.gate.Log)
+		o.gate.Log.FlushIfLocal()
 	} else {
 		o.gate.Log.Pass()
 	}

@@ -163,7 +163,7 @@ func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent b
 			l.send(standby.RecordsHead(make([]byte, lengthBytes), p.end), p.records, true)
 		}
 		l.send(standby.RecordsHead(make([]byte, lengthBytes), position), nil, true) // so that the partner knows where it is
-		l.log = changelog.ReadOn(log, l.records)
+		l.log = log.AddReaderAtBarrier(l.records)
 	})
 	return resumed, lapsed, nil
 }

@@ -188,7 +188,7 @@ func (k keeper) unsaved(c *copied) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Where.Load().Layout()) { // else the older files have them
-		count = uint64(standby.Unsaved(c.standby))
+		count = uint64(c.standby.UnsavedCount())
 	}
 	if f := c.disk.files; f != nil && count == 0 {
 		c.mu.Unlock()
@@ -239,7 +239,7 @@ func (k keeper) due(c *copied) bool {
 
 // rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
 func (k keeper) rewrite(c *copied, d *directory.Directory) {
-	if c.disk.files != nil && whole(d, c) && standby.Unsaved(c.standby) == 0 {
+	if c.disk.files != nil && whole(d, c) && c.standby.UnsavedCount() == 0 {
 		c.disk.whole = d.Layout()
 	}
 	k.renew(c)

@@ -22,11 +22,11 @@ func TestExpire(t *testing.T) {
 		p.partner.take(c)
 		p.partner.tidy(&d)
 		c.end.Store(new(time.Now().Add(time.Hour)))
-		if Expire(p.partner); p.partner.copyOf(1) == nil {
+		if p.partner.Expire(); p.partner.copyOf(1) == nil {
 			t.Fatal("the copy is freed too early")
 		}
 		c.end.Store(new(time.Now().Add(-keptFor)))
-		if Expire(p.partner); (p.partner.copyOf(1) != nil) != counted {
+		if p.partner.Expire(); (p.partner.copyOf(1) != nil) != counted {
 			t.Errorf("the catalog counts the copy: %t, it is kept: %t", counted, !counted)
 		}
 	}

@@ -64,7 +64,7 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 }
 
 // Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
-func Inherits(p *Partners) bool {
+func (p *Partners) FailoverPending() bool {
 	d := p.o.Where.Load()
 	return slices.ContainsFunc(keeper{p}.counted(d), func(c *copied) bool {
 		n := c.of.Member

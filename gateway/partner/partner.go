@@ -328,7 +328,7 @@ func (o *partner) cover(ctx context.Context, l *link) error {
 	}
 	h, err := o.fill(ctx, l)
 	if errors.Is(err, errFull) { // it keeps the shards that it has
-		lacksRoom(o)
+		o.warnFull()
 		return nil
 	}
 	if err == nil && d.Copies > 2 { // it is a holder until the others have them too

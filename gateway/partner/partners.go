@@ -150,7 +150,7 @@ func (p *Partners) Follow(d *directory.Directory) {
 
 // Sever ends the links of a process that is no member any more. Call it before its shards close: the log says so, and a partner that has not heard yet
 // that it takes over would drop them from its copy.
-func Sever(p *Partners) {
+func (p *Partners) CloseLinks() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, one := range p.theirs { // the order has no effect
@@ -260,7 +260,7 @@ func (p *Partners) followedEpoch() uint64 {
 
 // Expire frees what was kept for a while only, as no other directory may come for long. Call it only while the node has its lease: else
 // the catalog may count a copy, and the node not know.
-func Expire(p *Partners) {
+func (p *Partners) Expire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.followed; d != nil && d.Me() != nil {
@@ -314,7 +314,7 @@ func (p *Partners) Tick() (backlogBytes int64) {
 }
 
 // Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.
-func Collect(p *Partners, budget time.Duration) {
+func (p *Partners) Collect(budget time.Duration) {
 	p.mu.Lock()
 	copies := slices.Collect(maps.Values(p.ours))
 	p.mu.Unlock()

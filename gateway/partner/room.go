@@ -91,7 +91,7 @@ func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, marg
 	need := int64(0)
 	for _, s := range shards {
 		s.Call(func(e *engine.Engine) {
-			used, _ := engine.Weights(e)
+			used, _ := e.MemoryUsage()
 			need += used
 		})
 	}
@@ -126,7 +126,7 @@ func (g *growth) outgrown(o *partner) bool {
 }
 
 // lacksRoom says in the log that a partner has no room, once until it has had some.
-func lacksRoom(o *partner) {
+func (o *partner) warnFull() {
 	if !o.cramped {
 		o.p.o.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", o.member.Name)
 	}
@@ -135,7 +135,7 @@ func lacksRoom(o *partner) {
 
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
 func free(ctx context.Context, o *partner, l *link) {
-	if lacksRoom(o); followed(ctx, o, l) == nil {
+	if o.warnFull(); followed(ctx, o, l) == nil {
 		_, _ = l.ask(ctx, frameFree)
 	}
 }

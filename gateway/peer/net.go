@@ -309,7 +309,7 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 			return nil
 		}
 		netloop.Probe(c)
-		watch(s)
+		s.watchReachability()
 		return closing{s, over}
 	})
 	return over, err

@@ -88,7 +88,7 @@ func (s *stream) letGo() {
 	if s.net.shared {
 		log.Pass()
 	} else {
-		changelog.PassSoon(log) // the loop passes all at the end of its turn
+		log.FlushIfLocal() // the loop passes all at the end of its turn
 	}
 	safe := log.Safe()
 	s.out = append(s.out, s.gated.Take(safe)...)

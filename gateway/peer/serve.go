@@ -42,7 +42,7 @@ type caller struct {
 }
 
 // outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.
-func outlived(s *serving) bool {
+func (s *serving) peerRestarted() bool {
 	if s.from == 0 {
 		return false
 	}
@@ -66,7 +66,7 @@ func (n *Net) openServing(c *netloop.Conn, worker any) netloop.Session {
 
 // Data implements netloop.Session.
 func (s *serving) Data(in []byte) (consumed int) {
-	if outlived(s) {
+	if s.peerRestarted() {
 		s.conn.Close()
 		return len(in)
 	}

@@ -26,10 +26,10 @@ func stepsOf(table *command.Table) []bool {
 // suits tells whether all of an order is for the shards that it names: a key of another one
 // would be looked for where it cannot be.
 func (n *Net) suits(o *engine.Order) bool {
-	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !suitsShard(n, &w) })
+	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 
-func suitsShard(n *Net, w *engine.Work) bool {
+func (n *Net) validShardWork(w *engine.Work) bool {
 	if w.Shard >= len(n.env.Shards) {
 		return false
 	}

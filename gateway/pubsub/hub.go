@@ -267,7 +267,7 @@ func (h *Hub) active(k kind, filter []byte, here bool) []string {
 }
 
 // patternCount returns how many patterns there are in the whole cluster, or here.
-func patternCount(h *Hub, here bool) int {
+func (h *Hub) patternCount(here bool) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if here {

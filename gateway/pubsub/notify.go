@@ -86,7 +86,7 @@ func (n *note) channel(b []byte, prefix, name string) []byte {
 var _ engine.Effects = (*Hub)(nil)
 
 // Announce sends a message to the listeners on this node only. It is for news that every node finds out by itself.
-func Announce(h *Hub, name, message string) {
+func (h *Hub) Announce(name, message string) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	h.deliverHere(channel, []byte(name), []byte(message), nil, false)

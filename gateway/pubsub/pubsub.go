@@ -160,7 +160,7 @@ func numpat(s *session.Session, r *session.LocalCall) {
 	if refuseIfPartial(s, r) {
 		return
 	}
-	r.Out.Int(int64(patternCount(of(s), s.Port.OfNode(r.Cmd))))
+	r.Out.Int(int64(of(s).patternCount(s.Port.OfNode(r.Cmd))))
 }
 
 // refuseIfPartial writes an error, and returns true, if this node's view of the cluster's subscriptions may be out of

@@ -110,7 +110,7 @@ func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 // AttachStreams sets the server's streams to other nodes, before they are opened.
 func (srv *Server) AttachStreams(n *peer.Net) {
 	srv.Streams = n
-	n.Listen(topicCalled, hearCalled(srv))
+	n.Listen(topicCalled, srv.scriptCallsListener())
 	n.Listen(topicAsk, func(_ directory.Number, content []byte, answer func([]byte)) error {
 		out, err := srv.hear(content)
 		if err == nil && answer != nil {

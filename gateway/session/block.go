@@ -35,7 +35,7 @@ type stand struct {
 // await makes the connection wait for a waiter that is in the queues of its keys. from is when the client
 // began to wait, in Unix milliseconds. It runs on the session's loop while the saga still has the
 // keys locked, so that nobody can serve the waiter yet.
-func await(s *Session, from int64, call *saga.Call, why *saga.Blocked) {
+func (s *Session) block(from int64, call *saga.Call, why *saga.Blocked) {
 	env := s.Server.Env
 	d := env.Where.Load() // no shard leaves its node while a saga holds a key of it
 	b := &blocking{s: s, why: why, from: from, stands: standsOf(env, d, why.Keys)}
@@ -86,7 +86,7 @@ func (b *blocking) keep(call *saga.Call) {
 	own.Post, own.Waited = b.s.posts.always, true
 	own.Block = func(again *saga.Blocked) {
 		b.over()
-		await(b.s, b.from, own, again)
+		b.s.block(b.from, own, again)
 	}
 	b.call = own
 }

@@ -9,7 +9,7 @@ import (
 
 // refuseHTTP ends a connection that speaks HTTP, before the body of its request can run as commands. in is its input. A
 // person who has typed this port into a browser is told where the node's page is.
-func refuseHTTP(s *Session, in []byte) {
+func (s *Session) rejectHTTP(in []byte) {
 	w := &s.Conn.W
 	firstLine := bytes.HasPrefix(w.Buf, []byte("-")) && bytes.Count(w.Buf, []byte("\n")) == 1 // only that was answered
 	if !firstLine || !bytes.HasPrefix(in, []byte("GET /")) || !bytes.Contains(in, []byte("\r\nAccept: text/html")) {

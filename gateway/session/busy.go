@@ -22,7 +22,7 @@ var busyRow = command.Row{
 	Flags: command.Internal, Route: command.RouteLocal,
 }
 
-func tellBusy(srv *Server, busy saga.ScriptKind) {
+func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
 	cmd, d, word := srv.Env.Find(busyName), srv.Env.Where.Load(), strconv.Itoa(int(busy))
 	others := slices.DeleteFunc(srv.Others(), func(n directory.Number) bool { return d.Lacks(n, cmd.Number) })
 	srv.Ask(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(word)}, nil, func(Answers) {})

@@ -27,7 +27,7 @@ const (
 var errCalled = errors.New("malformed list of a script's calls")
 
 // showCalls shows the commands that a script has called to those who monitor.
-func showCalls(srv *Server, calls []saga.ScriptCall) {
+func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	for i := range calls {
 		if calls[i].Args != nil {
 			srv.Hub.Show(nil, calls[i].DB, calls[i].Args)
@@ -37,7 +37,7 @@ func showCalls(srv *Server, calls []saga.ScriptCall) {
 
 // countCalls counts the commands that a script has called. They are not timed: each is held to have taken as long as others of
 // its kind.
-func countCalls(srv *Server, calls []saga.ScriptCall) {
+func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
 	tracks := srv.Limits.Load().Slow.Tracks
 	alike := uint64(0) // calls of one command in a row are counted at once
 	for i := range calls {
@@ -65,8 +65,8 @@ func countCalls(srv *Server, calls []saga.ScriptCall) {
 }
 
 // Called implements peer.Options.Called.
-func Called(srv *Server, dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
-	showCalls(srv, calls)
+func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
+	srv.monitorScriptCalls(calls)
 	for i := range calls {
 		c, number, outcome := &calls[i], uint64(0), byte(0)
 		if c.Cmd != nil {
@@ -86,7 +86,7 @@ func Called(srv *Server, dst []byte, calls []saga.ScriptCall) (peer.Topic, []byt
 }
 
 // hearCalled returns the listener of topicCalled.
-func hearCalled(srv *Server) peer.Listener {
+func (srv *Server) scriptCallsListener() peer.Listener {
 	return func(_ directory.Number, content []byte, _ func([]byte)) error {
 		calls := make([]saga.ScriptCall, 0, 8)
 		for len(content) > 0 {
@@ -109,7 +109,7 @@ func hearCalled(srv *Server) peer.Listener {
 			}
 			calls, content = append(calls, c), rest[n+int(size):]
 		}
-		countCalls(srv, calls)
+		srv.countScriptCalls(calls)
 		return nil
 	}
 }

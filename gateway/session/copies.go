@@ -39,7 +39,7 @@ type Copies interface {
 }
 
 // batchCopies begins a batch of the keys of a call that may write, or returns nil.
-func batchCopies(w *worker, call *saga.Call) (tell func()) {
+func (w *worker) batchInvalidations(call *saga.Call) (tell func()) {
 	if c := w.srv.Copies; c == nil || !c.Tracked() || call.Cmd.Flags&command.ReadOnly != 0 {
 		return nil
 	}
@@ -53,7 +53,7 @@ func batchCopies(w *worker, call *saga.Call) (tell func()) {
 }
 
 // leave ends what other parts of the node do for a session by its wish.
-func leave(s *Session) {
+func (s *Session) detach() {
 	if s.Server.Hub != nil {
 		s.Server.Hub.Leave(s)
 	}
@@ -66,7 +66,7 @@ func leave(s *Session) {
 }
 
 // clientOf returns what shards are to know of who sends the next command.
-func clientOf(s *Session) engine.Client {
+func (s *Session) engineClient() engine.Client {
 	who, t := engine.Client{ID: s.ID}, s.Tracking
 	who.Untouched = s.NoTouch
 	if t != nil {
@@ -77,7 +77,7 @@ func clientOf(s *Session) engine.Client {
 }
 
 // ClientOf returns an open session by its id, nil if there is none on this node.
-func ClientOf(srv *Server, id uint64) *Session {
+func (srv *Server) ClientByID(id uint64) *Session {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	return srv.clients[id]
@@ -103,7 +103,7 @@ type stale struct {
 
 // TellStale tells a client which copies it must forget, behind all replies that are on their way to it: these may have
 // been read before the change. It may be called from any goroutine.
-func TellStale(s *Session, what Stale) {
+func (s *Session) Invalidate(what Stale) {
 	t := &s.posts.stale
 	t.mu.Lock()
 	if t.keys += len(what.Keys); what.Keys == nil && what.Gone == 0 || t.keys > maxStale {
@@ -116,15 +116,15 @@ func TellStale(s *Session, what Stale) {
 	if first {
 		s.posts.whileOpen(func() {
 			s.Conn.BorrowBuffer()
-			tellStale(s)
+			s.flushInvalidations()
 			s.closeOverLimit()
 		})
 	}
 }
 
 // tellStale writes what a client is to be told, unless it waits for a reply. Then that comes first, and endTurn after it.
-func tellStale(s *Session) {
-	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) || r.len() == 0 && s.Conn.Paused() && !idles(s) {
+func (s *Session) flushInvalidations() {
+	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) || r.len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}
 	t := &s.posts.stale
@@ -147,7 +147,7 @@ func tellStale(s *Session) {
 
 // idles tells whether a client with a paused connection waits for something that may take long, and not for a reply that
 // is being made.
-func idles(s *Session) bool {
+func (s *Session) isParked() bool {
 	return s.input.held || s.blocked != nil && !s.blocked.claimed.Load()
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 // debugged gives a command to the session's debugger, and tells whether it was for that. info and err are what resolve has said.
-func debugged(s *Session, info *command.Info, args [][]byte, err reply.Error) bool {
+func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.Error) bool {
 	if !s.Debugger.Begun() {
 		if err != "" || !saga.Evaluates(info) {
 			return false
@@ -45,7 +45,7 @@ func debugged(s *Session, info *command.Info, args [][]byte, err reply.Error) bo
 
 // Aside returns a function that carries out a call by messages for the client, with the rights that this has now. Any
 // goroutine may call it while the client waits. done is called once, when the reply is in call.Out.
-func Aside(s *Session) func(call *saga.Call, done func()) {
+func (s *Session) Submitter() func(call *saga.Call, done func()) {
 	var of saga.Call
 	s.router.prepare(&of, nil)
 	return func(call *saga.Call, done func()) {

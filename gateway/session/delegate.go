@@ -17,7 +17,7 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 		return false
 	}
 	// The other node does not know what a script must not do.
-	if readOnly(f.s) || masterDown(f.s) || f.s.input.settings.FullShards != nil {
+	if f.s.writesForbidden() || f.s.upstreamDown() || f.s.input.settings.FullShards != nil {
 		return false
 	}
 	w, conn := f.s.w, f.s.Conn

@@ -23,7 +23,7 @@ func (srv *Server) Dismiss() {
 				continue
 			}
 			if left++; info.Blocked || waited > quietFor {
-				c.Conn.Post(func() { dismiss(c, waited) })
+				c.Conn.Post(func() { c.closeIfIdle(waited) })
 			}
 		}
 		if left == 0 {
@@ -33,7 +33,7 @@ func (srv *Server) Dismiss() {
 }
 
 // dismiss closes a client's connection, unless something may have been done for it of which it has not heard.
-func dismiss(s *Session, waited time.Duration) {
+func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
 	case b != nil && b.why.Waiter.Claim():
 		b.over()
@@ -45,7 +45,7 @@ func dismiss(s *Session, waited time.Duration) {
 }
 
 // closeWithReply ends the connection of a client that Dismiss wants to go, with the replies that it is about to get.
-func closeWithReply(s *Session) {
+func (s *Session) closeIfDone() {
 	if !s.Conn.Paused() && s.Replies.len() == 0 && !s.tx.begun() {
 		s.Conn.CloseAfterReply()
 	}

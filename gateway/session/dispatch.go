@@ -50,7 +50,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	key := info.KeyPos
 	var client engine.Client
 	if s.Tracking != nil || s.NoTouch {
-		client = clientOf(s)
+		client = s.engineClient()
 	}
 	in := slot.Of(args[key])
 	h := env.Shards[env.Slots.Shard(in)]
@@ -83,7 +83,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	case req.Refused:
 		r.release()
 		s.inflight.reroute(keyCommand{info, s.DB, in, args, client})
-	case req.Waits && engine.Left(h.Engine) && info.Flags&command.ReadOnly != 0:
+	case req.Waits && h.Engine.Abandoned() && info.Flags&command.ReadOnly != 0:
 		r.release()
 		call := &s.w.call
 		*call = saga.Call{Cmd: env.Find(programs.LongRead), Args: args, DB: s.DB}
@@ -128,14 +128,14 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 	}
 	r.prepare(call, out)
 	if call.Cmd.Flags&command.Blocking != 0 {
-		call.Block = func(why *saga.Blocked) { await(s, call.Now, call, why) }
+		call.Block = func(why *saga.Blocked) { s.block(call.Now, call, why) }
 	}
 	if s.w.fenced {
 		call.Out.Error(errFenced)
 		r.finish(call.Out, then)
 		return
 	}
-	if then == nil && follow(&s.inflight, call) {
+	if then == nil && s.inflight.chain(call) {
 		return
 	}
 	if r.inline(call) {
@@ -150,7 +150,7 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 	own := call.Own()
 	own.Post = s.posts.always
 	if call.Block != nil {
-		own.Block = func(why *saga.Blocked) { await(s, own.Now, own, why) }
+		own.Block = func(why *saga.Blocked) { s.block(own.Now, own, why) }
 	}
 	s.Conn.Pause()
 	var loop coordinator.Driver
@@ -163,7 +163,7 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 // prepare fills in the session's part of a call.
 func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 	s := r.s
-	call.Now, call.Out, call.Local, call.Client = s.w.clock(), out, s, clientOf(s)
+	call.Now, call.Out, call.Local, call.Client = s.w.clock(), out, s, s.engineClient()
 	if s.User.Restricted {
 		call.User = s.User
 	}
@@ -174,7 +174,7 @@ func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 		call.Node = s.Server.Env.Where.Load()
 	}
 	if s.input.settings.scarce() {
-		call.Gate = gate(s)
+		call.Gate = s.scriptCheck()
 	}
 }
 
@@ -280,7 +280,7 @@ func (r *router) ended() {
 	r.timing = nil
 	r.answered(t)
 	if r.unseen != nil {
-		show(r.s, r.s.DB, r.unseen)
+		r.s.feedMonitors(r.s.DB, r.unseen)
 		r.unseen = nil
 	}
 }

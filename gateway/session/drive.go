@@ -53,7 +53,7 @@ func (f *inflight) drive(call *saga.Call) bool {
 		f.looks++
 		f.size(call, ticket)
 		return true
-	case isLook(f, call.Cmd, call.Args):
+	case f.isKeyspaceRead(call.Cmd, call.Args):
 		f.looks++
 	case call.Cmd.Route == command.RouteSaga && len(call.Queue) == 0 && !w.srv.Env.Computes(call):
 		f.sagas++
@@ -77,7 +77,7 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 		w.grouper = w.srv.Sagas.NewGrouper()
 	}
 	w.alarm.conn = f.s.Conn
-	f.s.Replies.find(ticket).tell = batchCopies(w, call)
+	f.s.Replies.find(ticket).tell = w.batchInvalidations(call)
 	if w.grouper.Add((*driver)(f), ticket, call) {
 		return
 	}
@@ -88,14 +88,14 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 }
 
 // follows tells whether the call can run behind the client's last one, which uses the same keys: see coordinator.Grouper.
-func follows(f *inflight, call *saga.Call) bool {
+func (f *inflight) canChain(call *saga.Call) bool {
 	w := f.s.w
 	return w.grouper != nil && w.grouper.Follows((*driver)(f), call)
 }
 
 // follow makes a call that follows run.
-func follow(f *inflight, call *saga.Call) bool {
-	if f.s.Replies.len() == 0 || !follows(f, call) {
+func (f *inflight) chain(call *saga.Call) bool {
+	if f.s.Replies.len() == 0 || !f.canChain(call) {
 		return false
 	}
 	ticket := f.begin(call.Cmd)

@@ -40,24 +40,24 @@ func (i *ClientInfo) limitedBytes(unsent int) int64 {
 }
 
 // weigh counts the session's memory at the end of its turn, and evicts clients if together they use too much.
-func weigh(s *Session) {
+func (s *Session) accountMemory() {
 	i := &s.public.info // Only this goroutine changes it.
 	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.Word)
-	if !countClient(s, n-announced) && announced == 0 {
+	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
 	}
 	if limit := s.Server.Env.Config.Load().MaxClients; limit > 0 && s.Server.clientBytes()+announced > limit {
-		evictClients(s.Server, s, n)
+		s.Server.evictClients(s, n)
 	}
 }
 
 // EvictClients closes the connections of those who take most, as long as all clients together have more than
 // maxmemory-clients, but none that have said CLIENT NO-EVICT ON. It may be called from any goroutine.
-func EvictClients(srv *Server) { evictClients(srv, nil, 0) }
+func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 
 // evictClients is EvictClients where one session has just been weighed. Its size is then weight, which includes the
 // output of its current turn. weighed may be nil.
-func evictClients(srv *Server, weighed *Session, weight int64) {
+func (srv *Server) evictClients(weighed *Session, weight int64) {
 	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.memory
 	if limit == 0 {
 		return
@@ -75,7 +75,7 @@ func evictClients(srv *Server, weighed *Session, weight int64) {
 		c := candidate{s, weight}
 		if s != weighed {
 			c.bytes = i.limitedBytes(i.Unsent)
-			countClient(s, c.bytes-int64(i.Word))
+			s.setMemoryUsage(c.bytes - int64(i.Word))
 		}
 		if all += c.bytes; !i.NoEvict && c.bytes > 0 {
 			candidates = append(candidates, c)

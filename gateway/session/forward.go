@@ -57,7 +57,7 @@ func (r *retries) any() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the node that has its shard, unless a copy here will do.
 func (f *inflight) forward(owner directory.Number, c keyCommand) {
-	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && readCopy(f.s, c) {
+	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && f.s.readFromReplica(c) {
 		return
 	}
 	ticket := f.begin(f.s.last)

@@ -25,7 +25,7 @@ type fullShardsReport struct {
 
 // NoteFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it is
 // repeated, because its node may have failed. It may be called from any goroutine.
-func NoteFullShards(srv *Server, node directory.Number, shards []int) {
+func (srv *Server) ReportFullShards(node directory.Number, shards []int) {
 	f, now := &srv.admission.fullShards, time.Now().UnixMilli()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -124,11 +124,11 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 		return false
 	}
 	if f.anywhere {
-		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: clientOf(s)}
-		return s.Server.Env.ScriptKeys(&call) > 0 && follows(f, &call) && (info.Flags&command.BySHA == 0 || s.Server.KnowsScript(args[1]))
+		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()}
+		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) && (info.Flags&command.BySHA == 0 || s.Server.KnowsScript(args[1]))
 	}
 	if f.looks > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
-		return f.looks == r.len() && isLook(f, info, args)
+		return f.looks == r.len() && f.isKeyspaceRead(info, args)
 	}
 	switch info = s.Server.Env.OnOneKey(info, len(args)); info.Route {
 	case command.RouteSingle:
@@ -140,7 +140,7 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 		keys := s.w.keysOf(info, args)
 		for _, k := range keys {
 			if f.keys.has(args[k.Pos]) {
-				return follows(f, &saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: clientOf(s)})
+				return f.canChain(&saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()})
 			}
 		}
 		return len(keys) > 0

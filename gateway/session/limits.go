@@ -21,10 +21,10 @@ import (
 // unsent output.
 func (s *Session) endTurn() {
 	if s.posts.stale.some.Load() {
-		tellStale(s)
+		s.flushInvalidations()
 	}
 	if s.User == acl.Nobody {
-		closeDeleted(s)
+		s.closeDeletedUser()
 	}
 	s.Publish(0)
 	s.closeOverLimit()
@@ -41,7 +41,7 @@ func (s *Session) closeOverLimit() {
 	if s.Replies.overLimit(class) {
 		s.Conn.Close()
 	} else {
-		weigh(s)
+		s.accountMemory()
 	}
 }
 
@@ -73,22 +73,22 @@ func SetDiskFull(limits *atomic.Pointer[Limits], full bool) {
 // Scarce returns why a command with these flags, which another node has sent, must not run here.
 func (srv *Server) Scarce(flags command.Flag) reply.Error {
 	l := srv.Limits.Load()
-	if l.MaxMemory > 0 && full(srv, nil) && flags&command.DenyOOM != 0 {
+	if l.MaxMemory > 0 && srv.outOfMemory(nil) && flags&command.DenyOOM != 0 {
 		return errOOM
 	}
-	return forbids(srv, l, flags)
+	return srv.checkWritable(l, flags)
 }
 
 // full makes room if the node has more in use than maxmemory, and tells whether it has none and can make none. own is the
 // shard whose mailbox the caller owns, or nil.
-func full(srv *Server, own *shard.Handle) bool {
+func (srv *Server) outOfMemory(own *shard.Handle) bool {
 	m := srv.Env.Memory
 	return m.Over() && m.MakeRoom(own, &srv.Env.Config.Load().Eviction) == shard.NoRoom
 }
 
 // forbids returns the error for commands with these flags if not all keys of the cluster have enough copies, or the disk takes
 // no more.
-func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
+func (srv *Server) checkWritable(l *Limits, flags command.Flag) reply.Error {
 	switch {
 	case flags&command.Write == 0:
 		return ""
@@ -96,48 +96,50 @@ func forbids(srv *Server, l *Limits, flags command.Flag) reply.Error {
 		return errDiskFull
 	case l.CannotSave:
 		return errCannotSave
-	case FewCopies(srv, l):
+	case srv.TooFewReplicas(l):
 		return errNoReplicas
 	}
 	return ""
 }
 
 // FewCopies tells whether some keys have fewer copies than min-replicas-to-write asks for.
-func FewCopies(srv *Server, l *Limits) bool { return int(srv.admission.spare.Load()) < l.MinReplicas }
+func (srv *Server) TooFewReplicas(l *Limits) bool {
+	return int(srv.admission.spare.Load()) < l.MinReplicas
+}
 
 // scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
 // room is decided then for all that it does.
-func scarce(s *Session, info *command.Info, args [][]byte) reply.Error {
-	if why := following(s, info, args); why != "" {
+func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Error {
+	if why := s.checkImport(info, args); why != "" {
 		return why
 	}
 	l := s.input.settings
 	if s.router.full, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
 		r := &s.router
-		if r.full = full(s.Server, r.owned); r.full {
+		if r.full = s.Server.outOfMemory(r.owned); r.full {
 			r.oom = errOOM
 		}
 		if s.posts.stale.some.Load() {
-			tellStale(s) // which keys were evicted, before the reply
+			s.flushInvalidations() // which keys were evicted, before the reply
 		}
 		switch {
 		case r.full && s.tx.queue != nil && info.Flags&command.Immediate == 0: // the queue takes memory in any case
 			return errOOM
 		case info.Flags&command.DenyOOM != 0:
-			if why := lacksRoom(s, info, args); why != "" {
+			if why := s.checkMemory(info, args); why != "" {
 				return why
 			}
 		case info.Flags&command.MayReplicate != 0: // a script, which may come to need memory
-			r.oom = lacksRoom(s, info, args)
+			r.oom = s.checkMemory(info, args)
 		}
 	}
-	return forbids(s.Server, l, info.Flags)
+	return s.Server.checkWritable(l, info.Flags)
 }
 
 // lacksRoom returns an OOM error if one of a command's keys is on a node that has no room or in a shard that is full, or
 // if the command has no keys and this node has no room. A command on one key is sent to the node that has it in any case,
 // which judges for itself, unless it is part of a transaction.
-func lacksRoom(s *Session, info *command.Info, args [][]byte) reply.Error {
+func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	others, fullShards := &s.Server.admission.full, s.input.settings.FullShards
 	now := s.w.clock()
 	if !s.router.full && others.until.Load() < now && fullShards == nil {
@@ -170,7 +172,7 @@ type fullNodes struct {
 const fullFor = 5000
 
 // NoteFull notes whether another node has said that it has no room.
-func NoteFull(srv *Server, node directory.Number, full bool) {
+func (srv *Server) ReportFull(node directory.Number, full bool) {
 	f, until := &srv.admission.full, int64(0)
 	if full {
 		until = time.Now().UnixMilli() + fullFor
@@ -180,13 +182,13 @@ func NoteFull(srv *Server, node directory.Number, full bool) {
 }
 
 // HasRoom tells whether another node has not said lately that it is full.
-func HasRoom(srv *Server, node directory.Number) bool {
+func (srv *Server) HasMemory(node directory.Number) bool {
 	return srv.admission.full.nodes[node].Load() < time.Now().UnixMilli()
 }
 
 // gate returns why a command with these flags must not run in the script that runs now.
-func gate(s *Session) func(command.Flag) reply.Error {
-	l, oom, readOnly, stale := s.input.settings, s.router.oom, readOnly(s), masterDown(s)
+func (s *Session) scriptCheck() func(command.Flag) reply.Error {
+	l, oom, readOnly, stale := s.input.settings, s.router.oom, s.writesForbidden(), s.upstreamDown()
 	return func(flags command.Flag) reply.Error {
 		if stale && flags&command.Stale == 0 {
 			return errStaleScript
@@ -197,7 +199,7 @@ func gate(s *Session) func(command.Flag) reply.Error {
 		if oom != "" && flags&command.DenyOOM != 0 {
 			return oom
 		}
-		return forbids(s.Server, l, flags)
+		return s.Server.checkWritable(l, flags)
 	}
 }
 
@@ -213,7 +215,7 @@ func (srv *Server) ReapIdle(now int64) {
 	if srv.admission.unreaped.Load() {
 		return
 	}
-	countAllBuffers(srv)
+	srv.recountClientMemory()
 	oldest := int64(math.MinInt64)
 	if seconds := srv.Limits.Load().IdleSeconds; seconds > 0 {
 		oldest = now - int64(seconds)*1000
@@ -229,11 +231,11 @@ func (srv *Server) ReapIdle(now int64) {
 			s.closeOverLimit()
 		})
 	}
-	EvictClients(srv)
+	srv.EvictClients()
 }
 
 // PauseReaping makes a server's ReapIdle do nothing, or ends that.
-func PauseReaping(srv *Server, paused bool) { srv.admission.unreaped.Store(paused) }
+func (srv *Server) PauseReaping(paused bool) { srv.admission.unreaped.Store(paused) }
 
 // reapable returns the clients that ReapIdle must check: those last seen before oldest, those with
 // unsent output, and those that have exceeded auth-timeout.
@@ -290,7 +292,7 @@ func (srv *Server) WatchScripts(now int64) {
 		slog.Warn("slow script: "+slow.Kind.Killer()+" ends it", "client", slow.Client, "millis", slow.Millis)
 	}
 	if busy, tell := srv.Env.Running.News(); tell {
-		tellBusy(srv, busy)
+		srv.broadcastBusy(busy)
 	}
 	if srv.Env.Running.Busy() {
 		srv.EachShard((*engine.Engine).Expel) // who waits for its keys hears of it

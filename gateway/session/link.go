@@ -43,7 +43,7 @@ func (l *ReplicationLink) Is(r Role) bool {
 }
 
 // LinkOf returns a copy of the session's Link.
-func LinkOf(s *Session) ReplicationLink {
+func (s *Session) LinkCopy() ReplicationLink {
 	if s.Link == nil {
 		return ReplicationLink{}
 	}
@@ -158,19 +158,19 @@ const (
 )
 
 // readOnly tells whether a session must not write, as the cluster follows a master.
-func readOnly(s *Session) bool {
+func (s *Session) writesForbidden() bool {
 	l := s.input.settings
 	return l.Master != nil && l.ReadOnly && !s.Link.Is(RoleMaster)
 }
 
 // masterDown tells whether a session must not read, as the keys may be older than the master's.
-func masterDown(s *Session) bool {
+func (s *Session) upstreamDown() bool {
 	l := s.input.settings
 	return l.Master != nil && !l.ServeStale && l.Master.StateAt(s.Server) != MasterUp && !s.Link.Is(RoleMaster)
 }
 
 // following returns why a session must not run a command while the cluster follows a master.
-func following(s *Session, info *command.Info, args [][]byte) reply.Error {
+func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	l := s.input.settings
 	if l.Master == nil || s.Link.Is(RoleMaster) {
 		return ""
@@ -178,7 +178,7 @@ func following(s *Session, info *command.Info, args [][]byte) reply.Error {
 	switch flags := s.Server.Env.FlagsOf(info, args); {
 	case l.ReadOnly && flags&command.Write != 0:
 		return errReadOnly
-	case masterDown(s) && flags&command.Stale == 0:
+	case s.upstreamDown() && flags&command.Stale == 0:
 		return errMasterDown
 	case l.Master.State == MasterLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
 		return errImporting
@@ -187,7 +187,7 @@ func following(s *Session, info *command.Info, args [][]byte) reply.Error {
 }
 
 // Demote ends the waits of all blocked clients, which would else take what a master's commands bring.
-func Demote(srv *Server) {
+func (srv *Server) UnblockForImport() {
 	w := reply.Writer{}
 	w.Error(errDemoted)
 	for _, b := range srv.blocked() {
@@ -198,7 +198,7 @@ func Demote(srv *Server) {
 }
 
 // OpenMaster returns the netloop.Opener of a connection within the process that brings a master's commands.
-func OpenMaster(srv *Server, remote string) netloop.Opener {
+func (srv *Server) UpstreamOpener(remote string) netloop.Opener {
 	return func(c *netloop.Conn, w any) netloop.Session {
 		c.Remote = remote
 		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))

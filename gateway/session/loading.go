@@ -27,11 +27,11 @@ func (srv *Server) Load(why string) {
 }
 
 // Waits tells what an operator can do with a node that loads, as it waits for others.
-func Waits(srv *Server, c Recoverer) { srv.loading.cluster.Store(&c) }
+func (srv *Server) SetRecoverer(c Recoverer) { srv.loading.cluster.Store(&c) }
 
 // Operable returns what an operator can look at, and recover, whether the node serves or waits for others; nil: it is on
 // its own, or knows no cluster yet.
-func Operable(srv *Server) Recoverer {
+func (srv *Server) Recoverer() Recoverer {
 	if srv.Loading() == "" {
 		if srv.Cluster == nil {
 			return nil
@@ -66,7 +66,7 @@ func (srv *Server) Loaded(open func() error) error {
 	srv.clients = make(map[uint64]*Session, len(early))
 	for _, s := range early {
 		s.ID = srv.newClientID() // the node has its number now
-		confirmLogin(s, srv.Limits.Load().Users)
+		s.revalidateLogin(srv.Limits.Load().Users)
 		srv.clients[s.ID] = s
 	}
 	srv.loading.why.Store(nil)
@@ -74,7 +74,7 @@ func (srv *Server) Loaded(open func() error) error {
 }
 
 // Inspect runs look, which may read the node's shards from any goroutine: a node that loads does not get them meanwhile.
-func Inspect(srv *Server, look func()) {
+func (srv *Server) Inspect(look func()) {
 	if srv.Loading() != "" {
 		srv.loading.mu.RLock()
 		defer srv.loading.mu.RUnlock()

@@ -65,7 +65,7 @@ const (
 // countClient records that a session now uses n bytes, or that it is forgotten, and reports whether that is more than
 // before. n excludes a large argument that is still arriving, which Stats.Arriving counts. It may be called from any
 // goroutine.
-func countClient(s *Session, n int64) (grown bool) {
+func (s *Session) setMemoryUsage(n int64) (grown bool) {
 	if n != forgotten {
 		n = max(n, 0) &^ (bufferGrain - 1)
 	}
@@ -82,13 +82,13 @@ func countClient(s *Session, n int64) (grown bool) {
 }
 
 // countAllBuffers looks at all clients: output that was sent meanwhile has not ended a turn.
-func countAllBuffers(srv *Server) {
+func (srv *Server) recountClientMemory() {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	unread, unsent := 0, 0
 	for _, s := range srv.clients {
 		info := s.Info()
-		countClient(s, info.limitedBytes(info.Unsent)-int64(info.Word))
+		s.setMemoryUsage(info.limitedBytes(info.Unsent) - int64(info.Word))
 		unread, unsent = max(unread, info.Unread), max(unsent, info.Unsent)
 	}
 	srv.Samples.unread.Store(int64(unread))

@@ -10,14 +10,14 @@ import (
 // What clients in MONITOR see of others. Administration is nobody's business, and no password is shown.
 
 // runSeen is run while somebody monitors. A script is shown before what it calls, all else behind what it has done.
-func runSeen(s *Session, info *command.Info, args [][]byte) {
+func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 	if s.tx.queue != nil && info.Flags&command.Immediate == 0 || info.Flags&command.Admin != 0 {
 		s.run(info, args)
 		return
 	}
 	shown := words.Clone(redacted(info, args)) // a shard may take over large words
 	if info.Flags&command.SkipMonitor != 0 {
-		show(s, s.DB, shown)
+		s.feedMonitors(s.DB, shown)
 		s.run(info, args)
 		return
 	}
@@ -25,20 +25,20 @@ func runSeen(s *Session, info *command.Info, args [][]byte) {
 		s.router.unseen = shown
 		return
 	}
-	show(s, s.DB, shown)
+	s.feedMonitors(s.DB, shown)
 }
 
-func show(s *Session, db int, words [][]byte) { s.Server.Hub.Show(s, db, words) }
+func (s *Session) feedMonitors(db int, words [][]byte) { s.Server.Hub.Show(s, db, words) }
 
 // showQueue shows the commands of a transaction, each with the database that it is for.
-func showQueue(s *Session, queue []saga.Queued, db int) {
+func (s *Session) monitorQueue(queue []saga.Queued, db int) {
 	for i := range queue {
 		q := &queue[i]
 		if n, ok := num.ParseInt(q.Args[len(q.Args)-1]); ok && q.Cmd.FullName == "select" {
 			db = int(n)
 		}
 		if q.Cmd.Flags&command.Admin == 0 {
-			show(s, db, redacted(q.Cmd, q.Args))
+			s.feedMonitors(db, redacted(q.Cmd, q.Args))
 		}
 	}
 }

@@ -98,7 +98,7 @@ func exec(s *Session, r *LocalCall) {
 	if !q.failed && s.router.fetchScripts(r.Cmd, r.Args, q.commands) {
 		return
 	}
-	why := refusal(s, q)
+	why := s.checkQueueRestrictions(q)
 	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw its error.
 		why = "WATCH failed: " + t.watchError
 	}
@@ -113,7 +113,7 @@ func exec(s *Session, r *LocalCall) {
 		return
 	}
 	if s.User.Restricted {
-		checkQueue(s, q.commands)
+		s.checkQueueACL(q.commands)
 	}
 	if t.selected == nil {
 		t.selected = func(db int) { s.DB = db }
@@ -125,7 +125,7 @@ func exec(s *Session, r *LocalCall) {
 	later := t.postpone(q.commands)
 	t.expect(q.commands)
 	if len(watches) == 0 && len(later) == 0 {
-		countQueue(s, q.commands, db)
+		s.countQueue(q.commands, db)
 		ticket, start, from, errs := s.Replies.next(), s.w.began, len(r.Out.Buf), r.Out.Errs
 		s.router.call(call, nil) // which copies what outlives it
 		if r.Out.Errs > errs {
@@ -142,7 +142,7 @@ func exec(s *Session, r *LocalCall) {
 	s.router.call(call, func(out *reply.Writer) {
 		s.Server.unwatch(watches)
 		if v, _ := reply.Parse(out.Buf); !v.Null() {
-			countQueue(s, q.commands, db)
+			s.countQueue(q.commands, db)
 			t.countFailed(out.Buf)
 		}
 		if s.input.settings.Slow.timed() {
@@ -157,12 +157,12 @@ func exec(s *Session, r *LocalCall) {
 }
 
 // countQueue counts the commands of a transaction that runs, or has run. db is the database in which it begins.
-func countQueue(s *Session, queue []saga.Queued, db int) {
+func (s *Session) countQueue(queue []saga.Queued, db int) {
 	for i := range queue {
 		s.w.count(queue[i].Cmd)
 	}
 	if s.Server.Env.Monitored.Load() {
-		showQueue(s, queue, db)
+		s.monitorQueue(queue, db)
 	}
 }
 
@@ -175,7 +175,7 @@ func (q *queue) flags(env *saga.Env) (all command.Flag) {
 }
 
 // refusal returns why a transaction must not run now.
-func refusal(s *Session, q *queue) reply.Error {
+func (s *Session) checkQueueRestrictions(q *queue) reply.Error {
 	l := s.input.settings
 	if !l.scarce() {
 		return ""
@@ -184,11 +184,11 @@ func refusal(s *Session, q *queue) reply.Error {
 		c := &q.commands[i]
 		flags := s.Server.Env.FlagsOf(c.Cmd, c.Args)
 		if flags&command.DenyOOM != 0 {
-			if why := lacksRoom(s, c.Cmd, c.Args); why != "" {
+			if why := s.checkMemory(c.Cmd, c.Args); why != "" {
 				return why
 			}
 		}
-		if why := cmp.Or(following(s, c.Cmd, c.Args), forbids(s.Server, l, flags)); why != "" {
+		if why := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.checkWritable(l, flags)); why != "" {
 			return why
 		}
 	}

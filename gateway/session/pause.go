@@ -31,7 +31,7 @@ type pause struct {
 
 // Pause keeps the commands of this node's clients back for d, or only those that may change something. As in Redis,
 // the longer and the stricter of two pauses holds.
-func Pause(srv *Server, d time.Duration, writes bool) {
+func (srv *Server) PauseClients(d time.Duration, writes bool) {
 	a := &srv.admission
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -43,28 +43,28 @@ func Pause(srv *Server, d time.Duration, writes bool) {
 		}
 	}
 	a.pause.Store(p)
-	pauseShards(srv)
+	srv.syncShardPause()
 	time.AfterFunc(time.Until(p.until), func() {
 		if a.pause.CompareAndSwap(p, nil) {
-			wake(srv)
+			srv.resumePaused()
 		}
 	})
 }
 
 // Unpause ends a pause.
-func Unpause(srv *Server) {
+func (srv *Server) UnpauseClients() {
 	if srv.admission.pause.Swap(nil) != nil {
-		wake(srv)
+		srv.resumePaused()
 	}
 }
 
 // pauseShards tells the shards whether there is a pause: their keys do not expire during one.
-func pauseShards(srv *Server) {
+func (srv *Server) syncShardPause() {
 	srv.EachShard(func(e *engine.Engine) { e.KS.Paused = srv.admission.pause.Load() != nil })
 }
 
-func wake(srv *Server) {
-	pauseShards(srv)
+func (srv *Server) resumePaused() {
+	srv.syncShardPause()
 	for _, s := range srv.Clients() {
 		s.posts.whileOpen(func() {
 			held := s.input.held
@@ -81,7 +81,7 @@ func wake(srv *Server) {
 
 // heldBack tells whether a command must wait for the end of a pause. Then the connection is paused, and the command
 // is parsed again.
-func heldBack(s *Session, args [][]byte) bool {
+func (s *Session) holdIfPaused(args [][]byte) bool {
 	p := s.Server.admission.pause.Load()
 	if p == nil || !p.holds(s, args) {
 		return false

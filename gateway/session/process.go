@@ -21,7 +21,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	s.input.release(s)
 	s.input.seen = s.w.clock()
 	if s.posts.stale.some.Load() {
-		tellStale(s) // what was known before the commands came, before their replies
+		s.flushInvalidations() // what was known before the commands came, before their replies
 	}
 	start := len(s.Conn.W.Buf)
 	s.input.size = len(in)
@@ -41,7 +41,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 		s.Replies.hold() // it bounds what is in flight, and a client that hangs up still gets its replies
 	}
 	if s.Server.admission.dismissed.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
-		closeWithReply(s)
+		s.closeIfDone()
 	}
 	s.w.netIn += uint64(consumed)
 	s.w.netOut += uint64(max(0, len(s.Conn.W.Buf)-start))
@@ -68,7 +68,7 @@ func (s *Session) work(in []byte) (consumed int, done bool) {
 			s.Replies.hold() // the command is parsed again when all replies before its own are there
 			return consumed, true
 		}
-		if s.Server.admission.pause.Load() != nil && err == nil && len(args) > 0 && heldBack(s, args) {
+		if s.Server.admission.pause.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
 			return consumed, true
 		}
 		consumed += n
@@ -81,7 +81,7 @@ func (s *Session) work(in []byte) (consumed int, done bool) {
 			break
 		}
 		if resp.IsCrossProtocol(args[0]) && s.Server.Table.Lookup(args[0]) == nil {
-			refuseHTTP(s, in)
+			s.rejectHTTP(in)
 			return consumed, true
 		}
 		at = s.Replies.spot()
@@ -113,13 +113,13 @@ func (s *Session) command(args [][]byte) {
 	start, errs := len(out.Buf), out.Errs
 	s.Replies.start, s.Replies.muted = start, s.Replies.Mode != ReplyOn
 	info, err := s.resolve(args)
-	if s.Debugger != nil && debugged(s, info, args, err) {
+	if s.Debugger != nil && s.routeToDebugger(info, args, err) {
 		info = nil
 	} else if err != "" {
 		s.refuse(info, err)
 		info = nil
 	} else if s.Server.Env.Monitored.Load() {
-		runSeen(s, info, args)
+		s.runMonitored(info, args)
 	} else {
 		s.run(info, args)
 	}
@@ -165,7 +165,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, errNotInMulti
 	}
 	if s.User.Restricted {
-		if err := denied(s, info, args); err != "" {
+		if err := s.checkACL(info, args); err != "" {
 			return info, err
 		}
 	}
@@ -177,7 +177,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	case s.Server.Env.Running.Busy() && info.Flags&command.AllowBusy == 0:
 		return info, s.Server.Env.Running.BusyWith().Busy()
 	case s.input.settings.scarce():
-		return info, scarce(s, info, args)
+		return info, s.checkRestrictions(info, args)
 	}
 	return info, ""
 }

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -10,7 +9,7 @@ import (
 //
 // A copy that is in sync has all that was acknowledged, and perhaps writes that are about to be. If the catalog drops it, this node
 // hears so before its lease ends. So a reply is never older than a lease is long.
-func readCopy(s *Session, c keyCommand) bool {
+func (s *Session) readFromReplica(c keyCommand) bool {
 	copies, ok := s.Server.Cluster.(Copying)
 	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 { // else an earlier command may still change the key
 		return false
@@ -18,6 +17,6 @@ func readCopy(s *Session, c keyCommand) bool {
 	env := s.Server.Env
 	return copies.Peek(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
 		s.w.req = engine.Request{Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: s.Replies.out(), Now: s.w.clock()}
-		return saga.ReadCopy(env, ks, &s.w.req)
+		return env.ReadFromReplica(ks, &s.w.req)
 	})
 }

@@ -46,14 +46,14 @@ type Rates struct{ Commands, In, Out float64 }
 
 // Sample measures memory and rates. It is called a few times a second. now is in Unix
 // milliseconds.
-func Sample(srv *Server, now int64) {
+func (srv *Server) Sample(now int64) {
 	if srv.Env.Memory.Limited() {
-		countAllBuffers(srv)
+		srv.recountClientMemory()
 	}
 	srv.Samples.Peak(srv.UsedMemory())
 	srv.Samples.add(sample{now, srv.Stats.Commands.Load(), srv.Stats.NetIn.Load(), srv.Stats.NetOut.Load()})
 	if now/1000 != srv.Samples.before.at/1000 {
-		remember(srv, now)
+		srv.recordHistory(now)
 	}
 }
 
@@ -65,7 +65,7 @@ type counted struct {
 }
 
 // remember adds to the history what has happened since it was called before.
-func remember(srv *Server, now int64) {
+func (srv *Server) recordHistory(now int64) {
 	srv.Calls.Hot.second(now / 1000)
 	st := &srv.Stats
 	system, user := figures.CPUTimes()

@@ -296,8 +296,8 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	srv.SetPorts(0, 0, false)
 	srv.lease.Store(math.MaxInt64)
 	env.Ran = func(calls []saga.ScriptCall) {
-		countCalls(srv, calls)
-		showCalls(srv, calls)
+		srv.countScriptCalls(calls)
+		srv.monitorScriptCalls(calls)
 	}
 	env.Denied = deniedInScript
 	byRow := map[*command.Row]Command{}
@@ -463,7 +463,7 @@ func (srv *Server) forget(s *Session) {
 	srv.mu.Lock()
 	delete(srv.clients, s.ID)
 	srv.mu.Unlock()
-	countClient(s, forgotten)
+	s.setMemoryUsage(forgotten)
 }
 
 // Clients returns the open sessions in the order of their ids.

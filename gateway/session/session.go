@@ -113,7 +113,7 @@ func (s *Session) restore() {
 func (s *Session) Reset() {
 	s.tx.queue = nil
 	s.tx.unwatch()
-	leave(s)
+	s.detach()
 	s.Replies.Mode = ReplyOn
 	s.restore()
 	s.Refresh()
@@ -123,7 +123,7 @@ func (s *Session) Reset() {
 func (s *Session) Refresh() {
 	l := s.Server.Limits.Load()
 	if l != s.input.settings && !s.posts.closed.Load() {
-		followUser(s, l.Users)
+		s.refreshUser(l.Users)
 	}
 	s.input.refresh(l, s.Authed || l.Users.Open() && s.Server.Loading() == "")
 }
@@ -190,7 +190,7 @@ func (s *Session) Closed() {
 			s.blocked.end()
 		}
 		s.tx.unwatch()
-		leave(s)
+		s.detach()
 	})
 	if s.Link != nil && s.Link.Closed != nil {
 		s.Link.Closed()

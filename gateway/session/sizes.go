@@ -145,7 +145,7 @@ func (z *sizes) Deferred(uint64, []byte) { z.answered() }
 func (z *sizes) Unknown(uint64, []byte) { z.answered() }
 
 // isLook tells whether the command may be in flight with others like it, as it changes nothing and has no key of its own.
-func isLook(f *inflight, cmd *command.Info, args [][]byte) bool {
+func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
 	if f.isSize(cmd) {
 		return true
 	}

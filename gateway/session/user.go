@@ -37,7 +37,7 @@ const (
 
 // Authenticate returns the user with this name and password, for a client at remote, "ip:port". The error is ErrWrongPass,
 // ErrBarred or LOADING. It may be called from any goroutine.
-func Authenticate(srv *Server, remote, name, password string) (*acl.User, reply.Error) {
+func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply.Error) {
 	l := srv.Limits.Load()
 	var u *acl.User
 	if srv.Guard.attempts.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
@@ -58,10 +58,10 @@ func Authenticate(srv *Server, remote, name, password string) (*acl.User, reply.
 }
 
 // Login makes a client the user with this name and password, for AUTH and HELLO.
-func Login(s *Session, r *LocalCall, name, password string) reply.Error {
-	u, err := Authenticate(s.Server, s.Conn.Remote, name, password)
+func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
+	u, err := s.Server.Authenticate(s.Conn.Remote, name, password)
 	if err != "" {
-		logDenial(s, acl.Denial{Reason: acl.DeniedAuth, Object: string(r.Args[0])}, contextOf(r.Tx != nil), name)
+		s.logDenial(acl.Denial{Reason: acl.DeniedAuth, Object: string(r.Args[0])}, contextOf(r.Tx != nil), name)
 		return err
 	}
 	s.User, s.Authed = u, true
@@ -71,7 +71,7 @@ func Login(s *Session, r *LocalCall, name, password string) reply.Error {
 
 // OpenAs opens connections that are logged in as a user from the start. They are for what the node itself sends on behalf
 // of somebody at remote, "ip:port".
-func OpenAs(p *Port, user *acl.User, remote string) netloop.Opener {
+func (p *Port) OpenerAs(user *acl.User, remote string) netloop.Opener {
 	return func(c *netloop.Conn, w any) netloop.Session {
 		c.Remote = remote
 		return p.open(c, w, true, user)
@@ -79,7 +79,7 @@ func OpenAs(p *Port, user *acl.User, remote string) netloop.Opener {
 }
 
 // UsersChanged makes clients obey new users even if they send nothing. It may be called from any goroutine.
-func UsersChanged(srv *Server) {
+func (srv *Server) UsersChanged() {
 	if srv.Loading() != "" { // Loaded does it
 		return
 	}
@@ -90,11 +90,11 @@ func UsersChanged(srv *Server) {
 
 // followUser gives a session its user's present rules. It closes the connection if the user was deleted or may not have its
 // subscriptions any more. A command that may be the one that deleted the user is answered first.
-func followUser(s *Session, users *acl.Users) {
+func (s *Session) refreshUser(users *acl.Users) {
 	s.User = users.Now(s.User)
 	switch deleted := s.User == acl.Nobody; {
 	case deleted && s.last != nil && (s.last.Row == &execRow || isACL(s.last)):
-		closeDeleted(s)
+		s.closeDeletedUser()
 	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s):
 		s.Conn.CloseAfterReply() // it gets no more messages
 		s.Kill()
@@ -103,7 +103,7 @@ func followUser(s *Session, users *acl.Users) {
 
 func isACL(info *command.Info) bool { return info.Parent != nil && info.Parent.Name == "acl" }
 
-func closeDeleted(s *Session) {
+func (s *Session) closeDeletedUser() {
 	if !s.Conn.Paused() && s.Replies.len() == 0 {
 		s.Conn.CloseAfterReply()
 	}
@@ -111,7 +111,7 @@ func closeDeleted(s *Session) {
 
 // confirmLogin judges a client again that came before the node knew its cluster's users. It keeps its login only if these
 // would have allowed that, and what it listens to only if it may listen to everything.
-func confirmLogin(s *Session, users *acl.Users) {
+func (s *Session) revalidateLogin(users *acl.Users) {
 	if s.User == acl.Node {
 		return
 	}
@@ -127,13 +127,13 @@ func confirmLogin(s *Session, users *acl.Users) {
 }
 
 // denied checks a command of a restricted user. It returns the client's error, "" if the command is allowed.
-func denied(s *Session, info *command.Info, args [][]byte) reply.Error {
+func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	d := s.User.Check(info, args, &s.w.keys)
 	if d.Reason == acl.Allowed {
 		return ""
 	}
 	s.last = info
-	logDenial(s, d, contextOf(s.tx.queue != nil), s.User.Name)
+	s.logDenial(d, contextOf(s.tx.queue != nil), s.User.Name)
 	if d.Reason == acl.DeniedCommand {
 		return reply.Error("NOPERM this user has no permissions to run the '" + d.Object + "' command")
 	}
@@ -158,10 +158,10 @@ var deniedInExec = [...]string{
 }
 
 // checkQueue checks the commands of a transaction again, as the user's rules may have changed since they were queued.
-func checkQueue(s *Session, queue []saga.Queued) {
+func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
-			logDenial(s, d, contextOf(true), s.User.Name)
+			s.logDenial(d, contextOf(true), s.User.Name)
 			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedRow.Name), Args: [][]byte{[]byte(deniedRow.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}
@@ -176,10 +176,10 @@ func contextOf(inTransaction bool) string {
 
 // deniedInScript implements saga.Env.Denied.
 func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
-	logDenial(client.(*Session), d, "lua", user.Name)
+	client.(*Session).logDenial(d, "lua", user.Name)
 }
 
-func logDenial(s *Session, d acl.Denial, context, user string) {
+func (s *Session) logDenial(d acl.Denial, context, user string) {
 	if !s.posts.closed.Load() { // else this may not be its loop
 		s.Publish(0)
 	}

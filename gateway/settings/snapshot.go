@@ -26,7 +26,7 @@ type Snapshot struct {
 func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
 		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving(),
-		Users: storedUsers(s), TLS: tlsOptions(s, s.values),
+		Users: s.storedUsers(), TLS: s.tlsOptions(s.values),
 	}
 }
 

@@ -235,7 +235,7 @@ func (s *Store) changed(pairs [][]byte) ([]*parameter, map[*parameter]value, rep
 	if name, refused := s.conflict(values); refused != "" {
 		return nil, nil, failed(name, refused)
 	}
-	if name, refused := tlsRefusal(s, changes, values); refused != "" {
+	if name, refused := s.validateTLS(changes, values); refused != "" {
 		return nil, nil, failed(name, refused)
 	}
 	if p := s.params["requirepass"]; values[p] != s.values[p] {

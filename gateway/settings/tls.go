@@ -35,7 +35,7 @@ var tlsTable = []parameter{
 	{name: "tls-client-key-file-pass", scope: node, kind: words{}, kept: noPassphrase},
 }
 
-func tlsOptions(s *Store, values map[*parameter]value) certs.Options {
+func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
 	get := func(name string) value { return values[s.params["tls-"+name]] }
 	return certs.Options{
 		CertFile: get("cert-file").text, KeyFile: get("key-file").text, CACertFile: get("ca-cert-file").text, CACertDir: get("ca-cert-dir").text,
@@ -45,11 +45,11 @@ func tlsOptions(s *Store, values map[*parameter]value) certs.Options {
 }
 
 // tlsRefusal tries the settings of TLS if the node uses them and one is set. It names the one that cannot be used, and why.
-func tlsRefusal(s *Store, changes []*parameter, values map[*parameter]value) (name, refused string) {
+func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, refused string) {
 	if !s.on("tls-port") && !s.on("tls-cluster") || !slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
 		return "", ""
 	}
-	o := tlsOptions(s, values)
+	o := s.tlsOptions(values)
 	_, err := o.Load()
 	if wrong, ok := errors.AsType[*certs.Error](err); ok {
 		return wrong.Setting, "Unable to update TLS configuration: " + oneLine(wrong.Why)

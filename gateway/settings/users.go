@@ -19,7 +19,7 @@ func OfUsers(s acl.Stored) []string {
 	return []string{catalog.UsersSetting, s.Text, "requirepass", s.RequirePass, superseded, flag}
 }
 
-func storedUsers(s *Store) acl.Stored {
+func (s *Store) storedUsers() acl.Stored {
 	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"), Superseded: s.text(superseded) != ""}
 }
 

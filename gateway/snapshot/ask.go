@@ -55,7 +55,7 @@ func failure(err error) []byte { return append([]byte{pieceFailed}, err.Error().
 // answer returns the next piece for a question.
 func (x *Service) answer(what request, name string) []byte {
 	if what == askSnapshot || what == askStream {
-		if err := beginSource(x, name, what == askStream); err != nil {
+		if err := x.startSource(name, what == askStream); err != nil {
 			return failure(err)
 		}
 		return []byte{pieceLast}

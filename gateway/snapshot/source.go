@@ -53,7 +53,7 @@ type walk struct {
 	functions *script.Functions
 }
 
-func beginSource(x *Service, name string, streams bool) error {
+func (x *Service) startSource(name string, streams bool) error {
 	ctx, cancel := context.WithCancel(x.ctx)
 	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdle, cancel)}
 	if streams {
@@ -91,7 +91,7 @@ func (s *source) reached(w *walk, e *engine.Engine) (exact bool) {
 	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
 	if w.going = nil; exact && s.reader != nil {
 		s.reader()
-		engine.BeginFeed(e, &s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
+		e.BeginFeed(&s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
 			return propagate.Handlers(s.x.srv.Table, plain)
 		})
 	}
@@ -213,7 +213,7 @@ func (s *source) end(name string) {
 		s.reader().Close()
 		s.x.srv.EachShard(func(e *engine.Engine) {
 			if !s.x.feed.Wanted() {
-				engine.EndFeed(e)
+				e.EndFeed()
 			}
 		})
 	}

@@ -135,7 +135,7 @@ func track(s *session.Session, r *session.LocalCall) {
 // clientHere tells another node whether the client is there that the command redirects to.
 func clientHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var mode session.Tracking
-	if len(args) > 3 && parse(args[3:], &mode) == "" && session.ClientOf(srv, mode.Redirect) != nil {
+	if len(args) > 3 && parse(args[3:], &mode) == "" && srv.ClientByID(mode.Redirect) != nil {
 		w.Int(1)
 		return
 	}
@@ -180,7 +180,7 @@ func parse(args [][]byte, mode *session.Tracking) reply.Error {
 func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, found bool) {
 	on := engine.IsWord(r.Args[2], "ON")
 	switch {
-	case mode.Redirect != 0 && !found && session.ClientOf(s.Server, mode.Redirect) == nil:
+	case mode.Redirect != 0 && !found && s.Server.ClientByID(mode.Redirect) == nil:
 		r.Out.Error(errNoClient)
 		return
 	case on:

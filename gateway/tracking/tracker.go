@@ -150,15 +150,15 @@ func (t *Tracker) forgetHere(wide bool) {
 // send tells a client, or the one that it has named, to forget copies; nil: all. The caller holds the lock.
 func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string) {
 	if mode.Redirect == 0 {
-		session.TellStale(s, session.Stale{Keys: keys})
+		s.Invalidate(session.Stale{Keys: keys})
 		return
 	}
 	at := nodeOf(mode.Redirect)
 	n := t.nodes[at]
-	to := session.ClientOf(t.server, mode.Redirect)
+	to := t.server.ClientByID(mode.Redirect)
 	switch {
 	case to != nil:
-		session.TellStale(to, session.Stale{Keys: keys, Redirected: true})
+		to.Invalidate(session.Stale{Keys: keys, Redirected: true})
 	case n != nil:
 		n.add(t, func(b []byte) []byte {
 			n.answered = true
@@ -173,8 +173,8 @@ func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string
 func (t *Tracker) redirected(list []redirected) []byte {
 	answer := []byte{answerTaken}
 	for _, r := range list {
-		if to := session.ClientOf(t.server, r.to); to != nil {
-			session.TellStale(to, session.Stale{Keys: r.keys, Redirected: true})
+		if to := t.server.ClientByID(r.to); to != nil {
+			to.Invalidate(session.Stale{Keys: r.keys, Redirected: true})
 		} else {
 			answer = binary.AppendUvarint(answer, r.to)
 		}
@@ -196,7 +196,7 @@ func (t *Tracker) breakRedirect(to uint64) {
 // broken tells a client that the one that it has named is gone.
 func broken(s *session.Session, mode *session.Tracking) {
 	mode.Broken.Store(true)
-	session.TellStale(s, session.Stale{Gone: mode.Redirect})
+	s.Invalidate(session.Stale{Gone: mode.Redirect})
 }
 
 // tell implements engine.Tracking.
@@ -270,7 +270,7 @@ func (t *Tracker) refollow(then func()) {
 	var left countdown
 	left.begin(len(t.server.Env.Shards), then)
 	t.server.EachShard(func(e *engine.Engine) {
-		engine.FollowAll(e)
+		e.UpdateBroadcastTracking()
 		left.done()
 	})
 }

@@ -78,13 +78,13 @@ func (f *Figures) AddEngine(e *engine.Engine) {
 	watched, waiting := e.Crowd()
 	f.Changes += e.Changes
 	f.AddReport(e.CounterReport())
-	used, held := engine.Weights(e)
+	used, held := e.MemoryUsage()
 	f.Used += used
 	f.Resident += held
 	f.Waiting += waiting
 	f.Watched += watched
 	f.Garbage += e.KS.GarbageLen()
-	tracked, copies := engine.Copied(e)
+	tracked, copies := e.TrackingStats()
 	f.Tracked, f.Copies = f.Tracked+uint64(tracked), f.Copies+uint64(copies)
 	for db := range f.DBs {
 		if n := e.KS.Len(db); n > 0 {
@@ -132,7 +132,7 @@ var describeRow = command.Row{
 }
 
 func describe(c *engine.Ctx) {
-	r := keyspace.Stored(c.KS, &c.Key)
+	r := c.KS.PeekIncludingExpired(&c.Key)
 	if r == 0 {
 		c.Out.NullArray()
 		return

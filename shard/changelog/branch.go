@@ -23,7 +23,7 @@ var recorders = sync.Pool{New: func() any { return keyspace.NewNotes(nil) }}
 func (s *Shard) Begin() {
 	s.Done()
 	s.theirs = recorders.Get().(*keyspace.Recorder)
-	keyspace.Reuse(s.theirs, s.ks)
+	s.theirs.SetKeyspace(s.ks)
 	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
 }
 
@@ -36,7 +36,7 @@ func (s *Shard) End(b *Branch, id Saga) {
 	if ops := r.Cut(); len(ops) > 0 {
 		s.log.add(b, id, s.part(ops))
 	}
-	keyspace.Reuse(r, nil)
+	r.SetKeyspace(nil)
 	recorders.Put(r)
 	switch {
 	case b.of == nil:

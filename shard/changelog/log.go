@@ -74,7 +74,7 @@ func (l *Log) Begin(position uint64) {
 }
 
 // Asleep tells whether nobody appends to the log; nil: there is none.
-func Asleep(l *Log) bool { return l == nil || l.asleep.Load() }
+func (l *Log) Asleep() bool { return l == nil || l.asleep.Load() }
 
 // Last returns the position of the last record.
 func (l *Log) Last() uint64 { return l.last.Load() }
@@ -167,14 +167,14 @@ func (l *Log) Pass() {
 
 // PassSoon is Pass, unless nothing would be safe at once by that, as a reader is far away. It is for those who call Pass at the
 // end of their turn in any case: so a far reader gets the records of a whole turn together.
-func PassSoon(l *Log) {
+func (l *Log) FlushIfLocal() {
 	if !l.far.Load() {
 		l.Pass()
 	}
 }
 
 // Unsent tells whether there are records that a reader which is far away has not got.
-func Unsent(l *Log) bool { return l.far.Load() && l.passed.Load() < l.last.Load() }
+func (l *Log) HasUnsent() bool { return l.far.Load() && l.passed.Load() < l.last.Load() }
 
 // At calls f with a position. The readers have got all records up to there, and get no others before f returns. It must
 // be quick.
@@ -251,7 +251,7 @@ func (l *Log) Read(take func(r *Reader, records []byte, end uint64)) *Reader {
 }
 
 // ReadOn is Read for functions that At has called: the reader gets all records after the position that these got.
-func ReadOn(l *Log, take func(r *Reader, records []byte, end uint64)) *Reader {
+func (l *Log) AddReaderAtBarrier(take func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	passed := l.passed.Load()

@@ -124,7 +124,7 @@ func TestReload(t *testing.T) {
 	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Cut()); err != nil {
 		t.Fatal(err)
 	}
-	if !engine.Reload(r.Engine, reloaded) {
+	if !r.Engine.Reload(reloaded) {
 		t.Fatal("the shard was not reloaded")
 	}
 	r.Engine.Settle()

@@ -127,7 +127,7 @@ func (a *Arena) Shared(r Ref) bool {
 
 // HoldValue keeps a record's value in memory, as it is now, until the caller releases the extent. It
 // returns nil if the value is in none.
-func HoldValue(a *Arena, r Ref) *Extent {
+func (a *Arena) PinValue(r Ref) *Extent {
 	if r&largeBit == 0 || a.largeAt(r).extent == nil {
 		return nil
 	}

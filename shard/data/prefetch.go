@@ -49,10 +49,10 @@ func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
 }
 
 // PrefetchArena lets the processor fetch what each lookup and allocation reads of an arena.
-func PrefetchArena(a *Arena) { PrefetchFields(&a.sums, &a.partial[len(a.partial)/4]) }
+func (a *Arena) PrefetchMetadata() { PrefetchFields(&a.sums, &a.partial[len(a.partial)/4]) }
 
 // Prefetch lets the processor fetch a record, unless it is a large one.
-func Prefetch(a *Arena, r Ref) {
+func (a *Arena) Prefetch(r Ref) {
 	if r&largeBit == 0 {
 		prefetch(a.ptr(r))
 	}

@@ -91,7 +91,7 @@ func (e *Engine) Close() {
 	}
 	e.closed = true
 	e.retireCounters()
-	breakFeed(e)
+	e.breakFeed()
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
 	e.copies.dismiss() // another node has the shard, and does not know who has read its keys

@@ -92,9 +92,9 @@ func (e *Engine) Do(t *Task) {
 		e.begin(b, t)
 	case b == nil || b.attempt != t.Attempt:
 	case t.Kind == TaskWithdraw:
-		withdraw(e, b)
+		e.withdrawOffer(b)
 	case t.Kind == TaskDoubt:
-		beginDoubt(e, b)
+		e.markInDoubt(b)
 	default:
 		e.end(b, t.Kind)
 	}
@@ -223,7 +223,7 @@ func (e *Engine) expires(b *branch, t *Task) (waits bool) {
 // expireShared removes the expired keys of a task that only reads, before its steps and as a record of its own. As a change of the
 // saga it would be in the log only when that ends: others who share the key could say that it is gone, and a copy that takes
 // over have it still.
-func expireShared(e *Engine, t *Task) {
+func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
 	expire := func(db int, name []byte) {
 		var k keyspace.Key
@@ -264,7 +264,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		return
 	}
 	if b.reads && !t.wantsAll() {
-		expireShared(e, t)
+		e.expireSharedKeys(t)
 	}
 	result, ready := Failed, len(e.ready)
 	e.branches.running, b.waits = b, nil

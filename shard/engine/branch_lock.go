@@ -64,7 +64,7 @@ func (e *Engine) yield(saga SagaID, key locks.Key) {
 // pump lets go on whoever waited for locks that are free now. Nobody waits on because
 // a command before him has panicked.
 func (e *Engine) pump() {
-	if !locks.Stirred(&e.locks) {
+	if !e.locks.MayHaveRunnable() {
 		return
 	}
 	done := false

@@ -172,7 +172,7 @@ func (c *copies) take(list []Change) []Change {
 }
 
 // TakeChanges removes the changes that e has not told of yet, and appends them to list, for Tracking.Tell.
-func TakeChanges(e *Engine, list []Change) []Change {
+func (e *Engine) DrainInvalidations(list []Change) []Change {
 	if len(e.copies.changes) == 0 {
 		return list
 	}
@@ -180,7 +180,7 @@ func TakeChanges(e *Engine, list []Change) []Change {
 }
 
 // FollowAll makes e obey Tracking.All.
-func FollowAll(e *Engine) { e.copies.follow(e.KS) }
+func (e *Engine) UpdateBroadcastTracking() { e.copies.follow(e.KS) }
 
 // changed is called for every change of a key.
 func (c *copies) changed(key []byte) {
@@ -258,4 +258,4 @@ func (c *copies) emptied(ks *keyspace.Keyspace) {
 }
 
 // Copied returns of how many keys of e clients have copies, and how many these are.
-func Copied(e *Engine) (keys, copies int) { return len(e.copies.readers), e.copies.total }
+func (e *Engine) TrackingStats() (keys, copies int) { return len(e.copies.readers), e.copies.total }

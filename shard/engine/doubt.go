@@ -11,7 +11,7 @@ import (
 // good time, and other sagas are told.
 
 // beginDoubt marks a branch, and sends those away who wait for its keys.
-func beginDoubt(e *Engine, b *branch) {
+func (e *Engine) markInDoubt(b *branch) {
 	if b.doubt {
 		return
 	}

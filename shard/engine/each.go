@@ -59,7 +59,7 @@ func (e *Engine) fetchNames(db int, names words.Packed) {
 }
 
 // LockedAny tells whether one of the keys names stops a command that only reads.
-func LockedAny(e *Engine, db int, names words.Packed, now int64) bool {
+func (e *Engine) MustWaitForAny(db int, names words.Packed, now int64) bool {
 	for name := []byte(nil); len(names) > 0 && e.locks.Len() > 0; {
 		if name, names = names.Next(); e.Stops(db, name, now, true) {
 			return true

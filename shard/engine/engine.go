@@ -104,7 +104,7 @@ func New(o Options) *Engine {
 		e.SetConfig(o.Config)
 	}
 	if e.memory != nil {
-		weigh(e, 1)
+		e.reportMemory(1)
 	}
 	return e
 }
@@ -113,7 +113,7 @@ func New(o Options) *Engine {
 func (e *Engine) SetConfig(cfg *Config) {
 	e.cfg, e.limited = cfg, cfg.MaxMemory > 0 && e.memory != nil
 	e.KS.SetAging(cfg.Aging)
-	e.teller = tellerOf(e)
+	e.teller = e.newLookupNotifier()
 	e.copies.trim(cfg.TrackedKeys)
 }
 
@@ -223,7 +223,7 @@ func (e *Engine) run(r *Request) {
 	if e.KS.Tell, e.KS.Hiding = nil, false; c.left {
 		e.Commands--
 		if e.KS.CountLookups {
-			keyspace.Uncount(e.KS)
+			e.KS.UncountHit()
 		}
 		return
 	}
@@ -268,7 +268,7 @@ func (e *Engine) mustWait(r *Request) bool {
 	} else {
 		key.All = true
 	}
-	if !e.locks.Held(key) || r.Cmd.Flags&command.ReadOnly != 0 && shares(e, key) {
+	if !e.locks.Held(key) || r.Cmd.Flags&command.ReadOnly != 0 && e.canReadShared(key) {
 		return false
 	}
 	if r.Refused = e.branches.doubtful(&e.locks)(key); r.Refused {
@@ -307,13 +307,13 @@ func (e *Engine) Stops(db int, name []byte, now int64, reads bool) bool {
 		return false
 	}
 	e.advance(now)
-	return !reads || !shares(e, locks.KeyOf(db, name))
+	return !reads || !e.canReadShared(locks.KeyOf(db, name))
 }
 
 // shares tells whether a command that reads the key may run, as all sagas that have locked it only read. If the key's time has
 // come, it would end for them.
-func shares(e *Engine, key locks.Key) bool {
-	if !locks.Shared(&e.locks, key) {
+func (e *Engine) canReadShared(key locks.Key) bool {
+	if !e.locks.OnlyShared(key) {
 		return false
 	}
 	var k keyspace.Key
@@ -338,7 +338,7 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 }
 
 // Left tells whether the last command has done nothing, as it takes longer than Request.Most allows.
-func Left(e *Engine) bool { return e.ctx.left }
+func (e *Engine) Abandoned() bool { return e.ctx.left }
 
 // Tick does a bounded part of the shard's background work: it expires keys and frees memory. It
 // returns whether there is more, so that the next Tick comes soon.
@@ -356,7 +356,7 @@ func (e *Engine) Tick(now int64) (more bool) {
 	e.remind(now)
 	e.copies.follow(e.KS)
 	more = e.collectRetired() || more
-	publish(e)
+	e.publishStats()
 	return more || e.KS.Garbage()
 }
 
@@ -385,7 +385,7 @@ func (e *Engine) Expired(k *keyspace.Key) {
 
 // tellerOf returns what publishes the events of keys that are new, and of those that were looked for in vain; nil: nobody wants
 // these.
-func tellerOf(e *Engine) func(k *keyspace.Key, missed bool) {
+func (e *Engine) newLookupNotifier() func(k *keyspace.Key, missed bool) {
 	if e.cfg.Notify&(NotifyNew|NotifyMiss) == 0 {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (f *feeding) Feed() *feed.Shard { return f.feed }
 
 // BeginFeed makes the shard with this number report its changes to f, if it does not yet. wrap returns handlers that do so
 // for commands; they replace the shard's own, so that commands cost nothing more without a feed.
-func BeginFeed(e *Engine, f *feed.Feed, number int, wrap func([]Handler) []Handler) {
+func (e *Engine) BeginFeed(f *feed.Feed, number int, wrap func([]Handler) []Handler) {
 	if e.feed == nil {
 		e.feeding = feeding{f.Shard(number, e.KS), e.handlers}
 		e.handlers = wrap(e.plain)
@@ -26,7 +26,7 @@ func BeginFeed(e *Engine, f *feed.Feed, number int, wrap func([]Handler) []Handl
 }
 
 // EndFeed ends what BeginFeed has begun.
-func EndFeed(e *Engine) {
+func (e *Engine) EndFeed() {
 	if e.feed != nil {
 		e.feed.Close()
 		e.handlers, e.feeding = e.plain, feeding{}
@@ -36,10 +36,10 @@ func EndFeed(e *Engine) {
 var errReplaced = errors.New("a shard has moved, or its data was replaced")
 
 // breakFeed is called when the shard's data is replaced, or goes to another node.
-func breakFeed(e *Engine) {
+func (e *Engine) breakFeed() {
 	if e.feed != nil {
 		e.feed.Break(errReplaced)
-		EndFeed(e)
+		e.EndFeed()
 	}
 }
 
@@ -47,7 +47,7 @@ func breakFeed(e *Engine) {
 func (b *branch) inFeed() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attempt: b.attempt} }
 
 // Reach calls Walk.Reached of the walk that waits for this moment, and returns its result; false: there is no such walk.
-func Reach(e *Engine, moment string) bool {
+func (e *Engine) ReachSnapshotPoint(moment string) bool {
 	i := slices.IndexFunc(e.walks, func(w *Walk) bool { return w.Moment == moment })
 	return i >= 0 && e.walks[i].Reached()
 }

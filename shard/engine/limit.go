@@ -110,7 +110,7 @@ func (c *Ctx) MayPad(n int) bool {
 		return true
 	}
 	if e.memory != nil {
-		weigh(e, 1) // earlier commands of the same transaction have not been counted yet
+		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
 		if e.memory.Used()+int64(n) <= limit+max(limit/overshootPart, minOvershoot) {
 			return true
 		}

@@ -87,7 +87,7 @@ type weighed struct {
 
 // transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data that
 // is being freed after a move, and whatever a closed shard has.
-func transitBytes(e *Engine) (n int64) {
+func (e *Engine) transitBytes() (n int64) {
 	if e.closed {
 		n += e.KS.Arena.Footprint()
 	}
@@ -101,7 +101,7 @@ func transitBytes(e *Engine) (n int64) {
 }
 
 // publish updates what others may read of the shard.
-func publish(e *Engine) {
+func (e *Engine) publishStats() {
 	e.Resident.Store(e.KS.Arena.ResidentFootprint())
 	e.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
 	keys := 0
@@ -112,23 +112,23 @@ func publish(e *Engine) {
 	e.Changed.Store(e.Changes)
 	e.Ran.Store(e.Commands)
 	if e.cfg != nil {
-		e.Evictable.Store(int64(keyspace.Evictable(e.KS, e.cfg.Policy)))
+		e.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
 	}
 	if e.memory != nil {
-		weigh(e, 1)
-		transit := transitBytes(e)
+		e.reportMemory(1)
+		transit := e.transitBytes()
 		e.memory.Transit.Add(transit - e.transit)
 		e.transit = transit
 	}
 }
 
 // Weights returns the bytes of the shard that count toward maxmemory, and the same with fragmentation.
-func Weights(e *Engine) (used, held int64) {
+func (e *Engine) MemoryUsage() (used, held int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
 // weigh tells the node's Memory what the shard takes, if that has changed by least bytes.
-func weigh(e *Engine, least int64) {
+func (e *Engine) reportMemory(least int64) {
 	now, freeing := e.KS.Arena.Footprint(), e.KS.Garbage()
 	if e.closed {
 		now, freeing = 0, false
@@ -144,30 +144,30 @@ func weigh(e *Engine, least int64) {
 			e.memory.FreeingShards.Add(-1)
 		}
 	}
-	if e.limited && e.memory.Barren() && keyspace.Evictable(e.KS, e.cfg.Policy) > 0 {
+	if e.limited && e.memory.Barren() && e.KS.Evictable(e.cfg.Policy) > 0 {
 		e.memory.Found()
 	}
 }
 
 // Sample offers the pool some random keys of the shard. It returns false if none can be evicted.
-func Sample(e *Engine, shard int, pool *evict.Pool, next func() uint64) bool {
-	if keyspace.Evictable(e.KS, e.cfg.Policy) == 0 || e.closed || e.sealing {
+func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint64) bool {
+	if e.KS.Evictable(e.cfg.Policy) == 0 || e.closed || e.sealing {
 		return false
 	}
-	keyspace.Sample(e.KS, e.cfg.Policy, e.cfg.Samples, next, func(db int, r data.Ref, score uint64) {
+	e.KS.Sample(e.cfg.Policy, e.cfg.Samples, next, func(db int, r data.Ref, score uint64) {
 		pool.Offer(evict.Candidate{Score: score, Shard: shard, DB: db, Name: e.KS.Arena.Key(r)})
 	})
 	return true
 }
 
 // Evict removes a key to make room, unless a saga has locked it, or it has been used since it was offered.
-func Evict(e *Engine, c *evict.Candidate) bool {
+func (e *Engine) Evict(c *evict.Candidate) bool {
 	if e.closed || e.Locked(c.DB, c.Name) {
 		return false
 	}
 	var k keyspace.Key
 	e.KS.Key(&k, c.DB, c.Name)
-	if !keyspace.Evict(e.KS, e.cfg.Policy, &k, c.Score) {
+	if !e.KS.Evict(e.cfg.Policy, &k, c.Score) {
 		return false
 	}
 	e.Evictable.Add(-1)
@@ -182,7 +182,7 @@ func Evict(e *Engine, c *evict.Candidate) bool {
 }
 
 // Free frees some of what was deleted before, and tells whether there was any.
-func Free(e *Engine) bool {
+func (e *Engine) FreeDeleted() bool {
 	if !e.KS.Garbage() {
 		return false
 	}

@@ -3,8 +3,6 @@ package engine
 import (
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/locks"
 )
 
 // A task reads some sixty cache lines of its shard besides its keys. On a node with many shards, each of which a saga
@@ -12,12 +10,12 @@ import (
 // together: first their engines, then what these point to, and so on.
 
 // Prefetch begins to load the engine's own fields. The caller need not own the shard.
-func Prefetch(e *Engine) { data.PrefetchFields(e, &e.tallied.keys) }
+func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.tallied.keys) }
 
 // PrefetchTask begins to load what the next task of a saga needs that is so many pointers away from the engine, from 1 to
 // 3. The caller owns the shard, and has prefetched what is nearer.
-func PrefetchTask(e *Engine, saga SagaID, depth int) {
-	locks.Prefetch(&e.locks, uint64(saga), depth)
+func (e *Engine) PrefetchTask(saga SagaID, depth int) {
+	e.locks.Prefetch(uint64(saga), depth)
 	b := e.branches.live.Get(saga)
 	begins := b == nil
 	if begins {
@@ -30,7 +28,7 @@ func PrefetchTask(e *Engine, saga SagaID, depth int) {
 		data.PrefetchAll(b)
 	case depth == 2 && begins:
 		b.journal.Prefetch()
-		keyspace.PrefetchWrite(e.KS)
+		e.KS.PrefetchWrite()
 		fallthrough
 	default:
 		logged = &b.logged

@@ -30,7 +30,7 @@ type recording struct {
 
 func newRecording(o *Options) recording {
 	r := recording{effects: o.Effects, recorder: o.Recorder, changes: o.Changes}
-	if r.changes != nil && changelog.Asleep(r.changes.Log()) {
+	if r.changes != nil && r.changes.Log().Asleep() {
 		r.changes, r.sleeping = nil, r.changes
 	}
 	return r
@@ -38,7 +38,7 @@ func newRecording(o *Options) recording {
 
 // WakeLog makes the shard append to the node's log, which was asleep when the shard was made. The log has nothing of what
 // was there before, nor all changes of sagas under way.
-func WakeLog(e *Engine) {
+func (e *Engine) WakeLog() {
 	if e.sleeping != nil {
 		e.changes, e.sleeping = e.sleeping, nil
 		e.changes.Join(e.KS, e.epoch)

@@ -7,13 +7,13 @@ import (
 
 // Reload makes ks, which has the same keys, the data of an open shard. It does nothing, and returns false, while the
 // shard is elsewhere or being copied, or sagas have locks here.
-func Reload(e *Engine, ks *keyspace.Keyspace) bool {
+func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	if e.closed || len(e.walks) > 0 || e.locks.Len() > 0 {
 		return false
 	}
 	ks.Advance(e.KS.Now())
 	from := e.arrived
-	old := replaceData(e, ks)
+	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)
 	e.discard(old)
 	if e.arrived = from; e.cfg != nil {
@@ -25,7 +25,7 @@ func Reload(e *Engine, ks *keyspace.Keyspace) bool {
 
 // Adopt makes ks the data of a closed shard, which an earlier process had, of this node or of another one whose log it has
 // copied: changelog.Kept or changelog.Taken. now is in Unix milliseconds. Unlike after a move, the time while there was no process counts.
-func Adopt(e *Engine, ks *keyspace.Keyspace, from changelog.Origin, now int64) {
+func (e *Engine) Adopt(ks *keyspace.Keyspace, from changelog.Origin, now int64) {
 	if !e.closed {
 		panic("engine: an open shard is to get other data")
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Slice tells a command that reads much to reply with a part only. Who asks for all parts, one after the other, has the whole
@@ -58,7 +57,7 @@ func ReadSliceOf(commands []Command) Command {
 		run(c)
 		binary.LittleEndian.PutUint64(c.Out.Buf[start:], c.Slice.Next)
 		if c.Slice = nil; from != 0 {
-			keyspace.Uncount(c.KS)
+			c.KS.UncountHit()
 		}
 	}}
 }

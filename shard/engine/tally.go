@@ -140,18 +140,18 @@ func (e *Engine) mark() {
 func (e *Engine) Settle() {
 	e.appendLog()
 	if e.limited {
-		weigh(e, e.memory.grain.Load())
+		e.reportMemory(e.memory.grain.Load())
 	}
 	if len(e.copies.changes) > 0 {
 		e.copies.node.Tell(e.copies.take(nil))
 	}
-	if e.tallied.marked && (e.locks.Len() == 0 || onlyRead(e)) {
+	if e.tallied.marked && (e.locks.Len() == 0 || e.hasOnlyReaders()) {
 		e.count()
 	}
 }
 
 // onlyRead tells whether all sagas that have a part here only read.
-func onlyRead(e *Engine) bool {
+func (e *Engine) hasOnlyReaders() bool {
 	return e.branches.writers == 0 && !e.sealing
 }
 

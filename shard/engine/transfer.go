@@ -65,23 +65,23 @@ func (e *Engine) release(saga SagaID) {
 func (e *Engine) sealHeld() bool { return e.sealing && e.locks.Waits(sealOwner) == nil }
 
 // retire replaces the shard's data by fresh. Tick frees the old data bit by bit.
-func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(replaceData(e, fresh)) }
+func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(e.replaceKeyspace(fresh)) }
 
 // Part takes its data away from a closed shard. It returns nil while that is being copied.
-func Part(e *Engine) *keyspace.Keyspace {
+func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 	if !e.closed || len(e.walks) > 0 {
 		return nil
 	}
 	_, _, seed := e.KS.Origin()
-	old := replaceData(e, e.empty(seed))
+	old := e.replaceKeyspace(e.empty(seed))
 	old.Events = nil
 	return old
 }
 
 // replaceData replaces the shard's data by fresh, and returns what it had.
-func replaceData(e *Engine, fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
+func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
 	e.mark()
-	breakFeed(e)
+	e.breakFeed()
 	e.arrived = arrived{}
 	e.copies.dismiss()
 	e.copies.follow(fresh)

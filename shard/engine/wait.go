@@ -149,7 +149,7 @@ func (e *Engine) ServeReady() {
 		if e.locks.Taken(lockOf(&k)) { // it is ready again when that saga ends
 			continue
 		}
-		if b := ahead(e, &k); b != nil {
+		if b := e.precedingSaga(&k); b != nil {
 			b.behind = append(b.behind, k)
 			continue
 		}
@@ -160,7 +160,7 @@ func (e *Engine) ServeReady() {
 
 // ServeLate is ServeReady after a transaction, which may have taken so long that a ready key has expired. now, if not nil, returns
 // the node's time in Unix milliseconds.
-func ServeLate(e *Engine, now func() int64) {
+func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 	if len(e.ready) > 0 && now != nil {
 		e.advance(now())
 	}
@@ -169,7 +169,7 @@ func ServeLate(e *Engine, now func() int64) {
 
 // ahead returns the saga of a waiter that was given another key of the shard, for which the next waiter of k waits, too. What
 // is left there is his, as that key was ready first. It returns nil if there is none.
-func ahead(e *Engine, k *keyspace.Key) (first *branch) {
+func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	q := e.waiting[watchKey{k.DB, string(k.Name)}]
 	if q == nil {
 		return nil
@@ -221,7 +221,7 @@ func (e *Engine) serve(k *keyspace.Key, w waiting) serving {
 	if r := e.KS.Peek(k); !w.Ends && (r == 0 || e.KS.Kind(r) != w.Kind) {
 		return unsuited
 	}
-	if w.Probe != nil && (w.Remote || w.Handoff != nil) && !answers(e, k, w) {
+	if w.Probe != nil && (w.Remote || w.Handoff != nil) && !e.probe(k, w) {
 		return unsuited
 	}
 	if w.Remote {
@@ -252,7 +252,7 @@ func (e *Engine) serve(k *keyspace.Key, w waiting) serving {
 }
 
 // answers tells whether a waiter's Probe answers.
-func answers(e *Engine, k *keyspace.Key, w waiting) bool {
+func (e *Engine) probe(k *keyspace.Key, w waiting) bool {
 	var out reply.Writer
 	events := len(e.events)
 	defer func() { e.events = e.events[:events] }()
@@ -275,7 +275,7 @@ func (e *Engine) offer(k *keyspace.Key, w waiting) serving {
 
 // withdraw gives a key to others that was offered to a waiter. The offer is still repeated: the waiter has left the queue, and
 // would wait for ever. Once it hears of it, its saga locks the key as any other does, and sees what is left.
-func withdraw(e *Engine, b *branch) {
+func (e *Engine) withdrawOffer(b *branch) {
 	if b.reads { // it was withdrawn before
 		return
 	}

@@ -28,7 +28,7 @@ var stepPartRow = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.
 
 func stepPart(c *engine.Ctx) {
 	db, _ := num.ParseInt(c.Args[3]) // the program's
-	ops, next := keyspace.Extract(c.KS, &c.Key, c.Args[2], &keyspace.Key{Name: c.Args[4], DB: uint8(db)})
+	ops, next := c.KS.Extract(&c.Key, c.Args[2], &keyspace.Key{Name: c.Args[4], DB: uint8(db)})
 	c.Out.Array(2)
 	c.Out.Bulk(ops)
 	c.Out.Bulk(next)

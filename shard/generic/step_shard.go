@@ -73,7 +73,7 @@ func stepScan(c *engine.Ctx) {
 	everything := string(pattern) == "*"
 	met := 0
 	var found []data.Ref
-	next := keyspace.ScanExpiring(c.KS, int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
+	next := c.KS.ScanExpiring(int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
 		met++
 		if (everything || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
 			(len(kind) == 0 || sameType(kind, c.KS.Kind(r))) {
@@ -118,7 +118,7 @@ func stepRandomKey(c *engine.Ctx) {
 // ~moment <name> ends the walk for a snapshot, see engine.Reach. It replies 1 if the copy is exact, else 0.
 var stepMomentRow = shardStep(590, "~moment", 2, command.ReadOnly|command.Varies)
 
-func stepMoment(c *engine.Ctx) { c.Out.Int(presence(engine.Reach(c.Engine(), string(c.Args[1])))) }
+func stepMoment(c *engine.Ctx) { c.Out.Int(presence(c.Engine().ReachSnapshotPoint(string(c.Args[1])))) }
 
 // ~import <operations> carries out operations of rdb.Read. It replies OK or an error.
 var stepImportRow = shardStep(591, "~import", 2, command.Write|command.DenyOOM)

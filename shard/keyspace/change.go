@@ -21,7 +21,7 @@ func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Re
 		ks.willChange(k, r)
 	}
 	if r == 0 {
-		tellNew(ks, k)
+		ks.notifyNew(k)
 		return ks.insert(k, t, n, expiry)
 	}
 	if ks.isLinked(r) {
@@ -36,7 +36,7 @@ func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Re
 	return to
 }
 
-func tellNew(ks *Keyspace, k *Key) {
+func (ks *Keyspace) notifyNew(k *Key) {
 	if ks.Tell != nil {
 		ks.Tell(k, false)
 	}
@@ -92,7 +92,7 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	if r != 0 {
 		ks.Remove(k, r)
 	} else {
-		tellNew(ks, k)
+		ks.notifyNew(k)
 	}
 	if ks.reported {
 		ks.willChange(k, 0)
@@ -125,7 +125,7 @@ func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 		ks.Undo(func() { ks.Move(&is, ks.record(&is), &was) })
 	}
 	ks.tellRenamed(from, to)
-	tellNew(ks, to)
+	ks.notifyNew(to)
 	val := ks.Arena.Val(r)
 	moved := ks.insert(to, ks.Arena.Tag(r), len(val), ks.Arena.Expiry(r))
 	copy(ks.Arena.Val(moved), val)

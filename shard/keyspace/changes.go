@@ -74,7 +74,7 @@ func (ks *Keyspace) toTell(of Object) *Key {
 }
 
 // copyPart returns a copy of an element, valid until the next report.
-func copyPart(ks *Keyspace, element []byte) []byte {
+func (ks *Keyspace) copyElement(element []byte) []byte {
 	if cap(ks.part) > keptName {
 		ks.part = nil
 	}
@@ -153,7 +153,7 @@ func (ks *Keyspace) reportElement(of Tabled, h uint64, name []byte, r data.Ref) 
 		j.part(of, name, val, r != 0)
 	}
 	if k := ks.toTell(of); k != nil {
-		part := copyPart(ks, name)
+		part := ks.copyElement(name)
 		for _, o := range ks.observers {
 			o.Element(k, of, h, part)
 		}
@@ -169,7 +169,7 @@ func (ks *Keyspace) WillInsert(of Sequenced, i int, val []byte) {
 		j.inserted(ks, of, i)
 	}
 	if k := ks.toTell(of); k != nil {
-		part := copyPart(ks, val)
+		part := ks.copyElement(val)
 		for _, o := range ks.observers {
 			o.Inserted(k, of, i, part)
 		}
@@ -206,7 +206,7 @@ func (ks *Keyspace) WillReplace(of Sequenced, i int, val []byte) {
 		ks.Undo(func() { of.ReplaceAt(ks, i, old) })
 	}
 	if k := ks.toTell(of); k != nil {
-		part := copyPart(ks, val)
+		part := ks.copyElement(val)
 		for _, o := range ks.observers {
 			o.Replaced(k, of, i, part)
 		}

@@ -14,7 +14,7 @@ func (ks *Keyspace) countLookup(r data.Ref) {
 }
 
 // Uncount takes back the last lookup, which has found its key, as the command begins again.
-func Uncount(ks *Keyspace) { ks.hits-- }
+func (ks *Keyspace) UncountHit() { ks.hits-- }
 
 // Lookups returns how many keys Find has counted as found and as not found.
 func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.hits, ks.misses }

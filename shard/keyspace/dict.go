@@ -130,7 +130,7 @@ func (d *Dict) Release(n int) bool {
 		if len(refs) == n {
 			return false
 		}
-		data.Prefetch(d.ks.Arena, r)
+		d.ks.Arena.Prefetch(r)
 		refs = append(refs, r)
 		return true
 	})

@@ -18,7 +18,7 @@ const (
 
 // Digest returns a number that is the same for equal keyspaces with the same seed, and most likely another one if they differ
 // in a slot: see Difference. It takes less than a millisecond or so.
-func Digest(ks *Keyspace, slot int) (sum uint64) {
+func (ks *Keyspace) Digest(slot int) (sum uint64) {
 	for db := range ks.dbs {
 		if ks.dbs[db].tables == nil {
 			continue
@@ -32,7 +32,7 @@ func Digest(ks *Keyspace, slot int) (sum uint64) {
 			var b [18]byte
 			binary.LittleEndian.PutUint64(b[:], uint64(ks.Expiry(r)))
 			b[8], b[9] = ks.Arena.Tag(r), byte(db)
-			binary.LittleEndian.PutUint64(b[10:], digestValue(ks, r))
+			binary.LittleEndian.PutUint64(b[10:], ks.digestValue(r))
 			sum += xxh3.HashSeed(b[:], ks.HashOf(ks.Arena.Key(r)))
 			return true
 		})
@@ -40,7 +40,7 @@ func Digest(ks *Keyspace, slot int) (sum uint64) {
 	return sum
 }
 
-func digestValue(ks *Keyspace, r data.Ref) (sum uint64) {
+func (ks *Keyspace) digestValue(r data.Ref) (sum uint64) {
 	o := ks.Object(r)
 	switch {
 	case o == nil:

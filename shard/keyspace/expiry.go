@@ -80,7 +80,7 @@ func (ks *Keyspace) EndBy(then int64) (restore func()) {
 }
 
 // ScanExpiring is Scan that removes the expired keys which it passes. The caller has locked all keys.
-func ScanExpiring(ks *Keyspace, db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
+func (ks *Keyspace) ScanExpiring(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	var due []Key
 	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
 		if at := ks.Arena.Expiry(r); at == 0 || at > ks.now {

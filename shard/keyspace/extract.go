@@ -10,7 +10,7 @@ const extracted = 128 << 10
 
 // Extract returns operations that give a part of the large value of a key to another one, and the place of the next part, nil
 // after the last. The first place is nil. Nobody may change the value in between.
-func Extract(ks *Keyspace, from *Key, place []byte, to *Key) (ops, next []byte) {
+func (ks *Keyspace) Extract(from *Key, place []byte, to *Key) (ops, next []byte) {
 	in := newInside(ks, from.clone(), ks.record(from))
 	if in.as = to; len(place) > 0 {
 		at, n := binary.Uvarint(place)

@@ -177,10 +177,10 @@ func (ks *Keyspace) remember(k *Key, r data.Ref) {
 		return
 	}
 	if ks.Kind(r) == String { // others are written to where they are: see EditPacked
-		if e := data.HoldValue(ks.Arena, r); e != nil {
+		if e := ks.Arena.PinValue(r); e != nil {
 			key, before := k.clone(), u // which would be on the heap for small values, too
 			ks.journal.held = append(ks.journal.held, e)
-			ks.Undo(func() { restoreAs(ks, &key, &before, val) })
+			ks.Undo(func() { ks.restoreKey(&key, &before, val) })
 			return
 		}
 	}
@@ -209,10 +209,10 @@ func (j *Journal) has(k *Key) bool {
 // restore brings a key back to the state in an entry.
 func (ks *Keyspace) restore(u *undo, j *Journal) {
 	name, val := j.texts(u)
-	restoreAs(ks, &Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u, val)
+	ks.restoreKey(&Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u, val)
 }
 
-func restoreAs(ks *Keyspace, k *Key, u *undo, val []byte) {
+func (ks *Keyspace) restoreKey(k *Key, u *undo, val []byte) {
 	ks.tell(Observer.Key, k)
 	ks.erase(k)
 	if u.was {

@@ -190,7 +190,7 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 }
 
 // Stored returns the record of the key, also if it has expired, or 0. It changes nothing.
-func Stored(ks *Keyspace, k *Key) data.Ref { return ks.record(k) }
+func (ks *Keyspace) PeekIncludingExpired(k *Key) data.Ref { return ks.record(k) }
 
 // Due tells whether the key exists and has expired.
 func (ks *Keyspace) Due(k *Key) bool {

@@ -22,7 +22,7 @@ type Parted interface {
 }
 
 // WillPart reports that a part of a value will be added, changed or removed.
-func WillPart(ks *Keyspace, of Parted, name []byte) {
+func (ks *Keyspace) WillSetPart(of Parted, name []byte) {
 	if !ks.reported || of.link().at == 0 {
 		return
 	}
@@ -55,7 +55,7 @@ func (w tail) Part(k *Key, of Parted, name []byte) {
 }
 
 // writeNamed writes the changed parts of a value.
-func writeNamed(r *Recorder, t *touched, o Parted) {
+func (r *Recorder) writeOrderedParts(t *touched, o Parted) {
 	for t.elements.len() > 0 {
 		name := t.elements.pop()
 		if val, there := o.Part(name); there {

@@ -44,7 +44,7 @@ func (p Policy) Random() bool { return p == AllKeysRandom || p == VolatileRandom
 func (p Policy) volatile() bool { return p >= VolatileLRU }
 
 // Evictable returns how many keys the policy may evict.
-func Evictable(ks *Keyspace, p Policy) (n int) {
+func (ks *Keyspace) Evictable(p Policy) (n int) {
 	for i := range ks.dbs {
 		n += ks.dbs[i].evictable(p)
 	}
@@ -66,8 +66,8 @@ const maxSampled = 64
 
 // Sample calls f with about n keys of all databases that the policy may evict, each about as likely as another, and
 // with how good each is to evict: the greater score, the better. next returns random numbers.
-func Sample(ks *Keyspace, p Policy, n int, next func() uint64, f func(db int, r data.Ref, score uint64)) {
-	all := Evictable(ks, p)
+func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r data.Ref, score uint64)) {
+	all := ks.Evictable(p)
 	if all == 0 {
 		return
 	}
@@ -78,24 +78,24 @@ func Sample(ks *Keyspace, p Policy, n int, next func() uint64, f func(db int, r 
 		n = 1
 	}
 	for tries := 0; n > 0 && tries < maxSampled; tries++ {
-		i, d := drawDB(ks, p, int(next()%uint64(all)))
+		i, d := ks.pickDB(p, int(next()%uint64(all)))
 		t := &d.volatile
 		if !p.volatile() {
 			t = d.draw(next())
 		}
 		list := t.Some(found[:0], n, next)
 		for _, r := range list {
-			data.Prefetch(ks.Arena, r)
+			ks.Arena.Prefetch(r)
 		}
 		for _, r := range list {
-			f(i, r, score(ks, p, r))
+			f(i, r, ks.evictionScore(p, r))
 		}
 		n -= len(list)
 	}
 }
 
 // drawDB returns the database of the key with this number.
-func drawDB(ks *Keyspace, p Policy, at int) (int, *db) {
+func (ks *Keyspace) pickDB(p Policy, at int) (int, *db) {
 	for i := range ks.dbs {
 		d := &ks.dbs[i]
 		if n := d.evictable(p); at < n {
@@ -108,7 +108,7 @@ func drawDB(ks *Keyspace, p Policy, at int) (int, *db) {
 }
 
 // score is how good a key is to evict.
-func score(ks *Keyspace, p Policy, r data.Ref) uint64 {
+func (ks *Keyspace) evictionScore(p Policy, r data.Ref) uint64 {
 	switch {
 	case p.LFU():
 		return uint64(lfuCounterMax - ks.Frequency(r))
@@ -144,9 +144,9 @@ func (d *db) draw(x uint64) *data.Table {
 }
 
 // Evict removes a key to make room, if its score is still as it was, or greater. It tells whether it did.
-func Evict(ks *Keyspace, p Policy, k *Key, least uint64) bool {
+func (ks *Keyspace) Evict(p Policy, k *Key, least uint64) bool {
 	r := ks.Peek(k)
-	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || score(ks, p, r) < least {
+	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || ks.evictionScore(p, r) < least {
 		return false
 	}
 	ks.Remove(k, r)

@@ -42,7 +42,7 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 }
 
 // Prefetch adds the key of the first of these operations, which are for m.
-func Prefetch(a *Prefetcher, m *Import, ops []byte) {
+func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
 	data.PrefetchSlice(m.run)
 	data.PrefetchSlice(m.ks.dbs[0].occupied)
 	in, ks := cutter{rest: ops}, m.ks
@@ -74,10 +74,10 @@ func (a *Prefetcher) Fetch() {
 }
 
 // PrefetchFields begins to load what every command reads of the keyspace itself, which PrefetchTable reads too.
-func PrefetchFields(ks *Keyspace) { data.PrefetchFields(ks, &ks.dbs[0].sweep) }
+func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].sweep) }
 
 // PrefetchWrite begins to load what a change needs besides its key's record. Call it some time after PrefetchFields.
-func PrefetchWrite(ks *Keyspace) {
+func (ks *Keyspace) PrefetchWrite() {
 	data.PrefetchSlice(ks.observers)
 	data.PrefetchSlice(ks.key.Name)
 	data.PrefetchSlice(ks.dbs[0].occupied)
@@ -97,7 +97,7 @@ const lineBytes = 64
 func (k *Key) PrefetchTable(ks *Keyspace) {
 	if d := &ks.dbs[k.DB]; d.keys > 0 {
 		data.PrefetchAll(d.table(ks, k))
-		data.PrefetchArena(ks.Arena)
+		ks.Arena.PrefetchMetadata()
 	}
 }
 

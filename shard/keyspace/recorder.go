@@ -67,7 +67,7 @@ func NewNotes(ks *Keyspace) *Recorder {
 }
 
 // Reuse makes a Recorder of NewNotes, all of whose changes were cut, one for another keyspace.
-func Reuse(r *Recorder, ks *Keyspace) { r.ks = ks }
+func (r *Recorder) SetKeyspace(ks *Keyspace) { r.ks = ks }
 
 // Close ends the recording.
 func (r *Recorder) Close() { r.end() }
@@ -342,7 +342,7 @@ func (r *Recorder) writeParts(t *touched, at data.Ref) {
 			r.ops = append(r.ops, op...)
 		}
 	case Parted:
-		writeNamed(r, t, o)
+		r.writeOrderedParts(t, o)
 	case Tabled:
 		for t.elements.len() > 0 {
 			name := t.elements.pop()

@@ -3,7 +3,6 @@ package list
 import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/data/quicklist"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -61,9 +60,9 @@ func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 }
 
 // Nodes returns how many nodes the list has.
-func (l *Long) Nodes() int { return quicklist.Nodes(&l.items) }
+func (l *Long) Nodes() int { return l.items.Nodes() }
 
 // EachNode calls f with the nodes from element i on, see quicklist.EachNode.
 func (l *Long) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
-	quicklist.EachNode(&l.items, i, f)
+	l.items.EachNode(i, f)
 }

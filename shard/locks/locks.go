@@ -112,7 +112,7 @@ func (t *Table) Held(key Key) bool {
 }
 
 // Shared tells whether only sagas that share the key hold it, and nobody waits for it.
-func Shared(t *Table, key Key) bool {
+func (t *Table) OnlyShared(key Key) bool {
 	if key.All || t.whole.owner != 0 || len(t.whole.queue) > 0 {
 		return false
 	}
@@ -243,7 +243,7 @@ func (t *Table) Release(owner uint64) {
 }
 
 // Stirred tells whether Next may find somebody, as locks were released or queues have changed.
-func Stirred(t *Table) bool {
+func (t *Table) MayHaveRunnable() bool {
 	return len(t.dirty) > 0 || t.allDirty || len(t.whole.queue) > 0
 }
 

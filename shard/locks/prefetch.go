@@ -4,7 +4,7 @@ import "github.com/troupedb/troupe/shard/data"
 
 // Prefetch begins to load what is so many pointers away from the table, from 1 on, and needed when a saga locks
 // a few keys, or releases those that it has. The caller has prefetched what is nearer.
-func Prefetch(t *Table, owner uint64, depth int) {
+func (t *Table) Prefetch(owner uint64, depth int) {
 	c := t.owners.Get(owner)
 	if c == nil {
 		c = t.spare

@@ -19,10 +19,10 @@ type Driver interface {
 }
 
 // Tend reserves room for the log, and makes that durable if the policy wants it. tick tells that another second has passed.
-func Tend(s *Store, tick bool) { tend(s, tick && Policy(s.policy.Load()) == EverySecond) }
+func (s *Store) Maintain(tick bool) { s.maintain(tick && Policy(s.policy.Load()) == EverySecond) }
 
 // Retry tries again to write what the disk has not taken, if there is any.
-func Retry(s *Store) {
+func (s *Store) RetryWrites() {
 	s.mu.Lock()
 	waits := s.failed.err != nil
 	s.mu.Unlock()

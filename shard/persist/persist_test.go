@@ -12,7 +12,6 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/disk"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/nodetest"
@@ -77,7 +76,7 @@ func (n *node) start() {
 			if data.Epoch >= n.epoch { // it may have lost its power before it opened under the last one
 				n.t.Fatalf("shard %d has epoch %d, in %d", i, data.Epoch, n.epoch)
 			}
-			engine.Adopt(c.Engine, data.KS, changelog.Kept, c.Now)
+			c.Engine.Adopt(data.KS, changelog.Kept, c.Now)
 		} else if n.safe > 0 {
 			n.t.Fatalf("shard %d is gone", i)
 		}

@@ -14,7 +14,7 @@ import (
 
 // rewrite writes the segments anew that may not be durable, but for the last one, which must have begun after the failure.
 // It returns ErrCorrupt if one does not read any more.
-func rewrite(s *Store) error {
+func (s *Store) rewriteSegments() error {
 	y := &s.syncer
 	y.busy.Lock()
 	defer y.busy.Unlock()

@@ -101,7 +101,7 @@ func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() u
 		return 0, 0, err
 	}
 	if failed {
-		switch cut, why := needed, rewrite(s); {
+		switch cut, why := needed, s.rewriteSegments(); {
 		case why == nil:
 			s.regain(true)
 		case !errors.Is(why, ErrCorrupt):

@@ -86,7 +86,7 @@ func (y *syncer) stir() {
 // stop ends the syncer after a last sync.
 func (y *syncer) stop(s *Store) {
 	if y.driver != nil {
-		tend(s, true)
+		s.maintain(true)
 		return
 	}
 	close(y.end)
@@ -107,18 +107,18 @@ func (y *syncer) run(s *Store) {
 	for {
 		select {
 		case <-y.end:
-			tend(s, true)
+			s.maintain(true)
 			return
 		case <-ticker.C:
-			Tend(s, true)
+			s.Maintain(true)
 		case <-y.wake:
-			Tend(s, false)
+			s.Maintain(false)
 		}
 	}
 }
 
 // tend reserves room for the log. It makes that durable if this is due, and with Always.
-func tend(s *Store, due bool) {
+func (s *Store) maintain(due bool) {
 	s.mu.Lock()
 	s.reserve()
 	s.mu.Unlock()

@@ -87,7 +87,7 @@ func (c *call) on(name string, args ...[]byte) {
 }
 
 // record returns the key's record, 0 if it is gone.
-func (c *call) record() data.Ref { return keyspace.Stored(c.ks, &c.key) }
+func (c *call) record() data.Ref { return c.ks.PeekIncludingExpired(&c.key) }
 
 func verbatim(c *call) { c.Add(feed.Plain, c.key.DB, c.name, c.args[1:]...) }
 

@@ -27,8 +27,8 @@ var rules = map[string]rule{
 	"incrbyfloat":  {tell: func(c *call) { c.on("SET", bulks(c.reply)[0], []byte("KEEPTTL")) }},
 	"hincrbyfloat": {tell: func(c *call) { c.on("HSET", c.args[2], bulks(c.reply)[0]) }},
 	"spop":         {tell: func(c *call) { c.on("SREM", bulks(c.reply)...) }},
-	"xadd":         {tell: func(c *call) { c.on("XADD", stream.Added(streamOf(c), c.args[2:])...) }},
-	"xtrim":        {tell: func(c *call) { c.on("XTRIM", stream.Trimmed(streamOf(c))...) }},
+	"xadd":         {tell: func(c *call) { c.on("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
+	"xtrim":        {tell: func(c *call) { c.on("XTRIM", streamOf(c).ExactTrimArgs()...) }},
 	"xclaim":       {tell: delivered, detailed: true},
 	"xautoclaim":   {tell: delivered, detailed: true},
 	"~xreadgroup":  {tell: delivered, detailed: true},
@@ -158,5 +158,5 @@ func loaded(c *call) {
 func streamOf(c *call) *stream.Stream { return c.ks.Object(c.record()).(*stream.Stream) }
 
 func delivered(c *call) {
-	stream.Delivered(streamOf(c), c.key.Name, c.Parts, func(name string, args ...[]byte) { c.Add(feed.Plain, c.key.DB, name, args...) })
+	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) { c.Add(feed.Plain, c.key.DB, name, args...) })
 }

@@ -82,7 +82,7 @@ func (e *Encoder) streamEnd(dst []byte, s *stream.Stream) []byte {
 	of := s.State()
 	w := groupWriter{e: e, dst: appendNumbers(dst, uint64(of.Entries), of.Last.Ms, of.Last.Seq,
 		of.First.Ms, of.First.Seq, of.Deleted.Ms, of.Deleted.Seq, uint64(of.Added))}
-	stream.Tell(s, &w)
+	s.VisitGroups(&w)
 	return w.dst
 }
 

@@ -14,7 +14,7 @@ func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 
 // Inherit does to the copy what the log's owner does when it takes over from the process of, whose log has come to from. It gets
 // the shards in epochs, under those, and the sagas. The rest of from is freed. position is how far the log is.
-func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position uint64) {
+func (r *Replay) ApplyPromotion(from *State, of uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // the order has no effect
 		if s, ok := from.Shards[n]; ok {
 			d := adopt(s.KS, r.makers)
@@ -25,7 +25,7 @@ func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position 
 	}
 	for _, p := range from.Prepared {
 		p.Of, p.Position = cmp.Or(p.Of, of), max(position, 1)
-		promise(r, p)
+		r.addPrepared(p)
 	}
 	for _, o := range from.Outcomes {
 		o.Of, o.Position = cmp.Or(o.Of, of), position
@@ -35,7 +35,7 @@ func Inherit(r *Replay, from *State, of uint64, epochs map[int]uint64, position 
 }
 
 // Handed does to a shard what Take has done, but keeps its data as that of one which was given away.
-func Handed(r *Replay, n int) {
+func (r *Replay) MarkHandedOff(n int) {
 	if s := r.shards[n]; s != nil && s.data != nil {
 		r.drop(n, &s.parted)
 		r.setInTransit(n, s.data, true)
@@ -44,7 +44,7 @@ func Handed(r *Replay, n int) {
 }
 
 // Peek returns a shard as End would, but without its data. It is the zero value if End would return none.
-func Peek(r *Replay, n int) Shard {
+func (r *Replay) Peek(n int) Shard {
 	switch s := r.shards[n]; {
 	case s == nil:
 		return Shard{}
@@ -56,10 +56,10 @@ func Peek(r *Replay, n int) Shard {
 }
 
 // Outcomes returns how the sagas have ended that r still knows of. The list is r's own.
-func Outcomes(r *Replay) []Outcome { return r.outcomes }
+func (r *Replay) Outcomes() []Outcome { return r.outcomes }
 
 // Sagas returns records that tell another Replay all that r knows of sagas.
-func Sagas(r *Replay) (records []byte) {
+func (r *Replay) EncodeSagas() (records []byte) {
 	for _, o := range r.outcomes {
 		if o.Committed {
 			records = changelog.AppendSaga(records, changelog.Committed, o.Saga, nil, nil)
@@ -74,7 +74,7 @@ func Sagas(r *Replay) (records []byte) {
 }
 
 // SetSagas replaces what r knows of sagas by what Sagas has returned. position is how far the log is.
-func SetSagas(r *Replay, records []byte, position uint64) error {
+func (r *Replay) RestoreSagas(records []byte, position uint64) error {
 	r.prepared, r.outcomes, r.gone = nil, nil, 0
 	clear(r.sagas)
 	return changelog.Each(records, func(rec *changelog.Record) error {
@@ -86,7 +86,7 @@ func SetSagas(r *Replay, records []byte, position uint64) error {
 }
 
 // Unsave makes the data of all shards Unsaved, also of those that are arriving.
-func Unsave(r *Replay) {
+func (r *Replay) MarkUnsaved() {
 	for _, s := range r.shards { // the order has no effect
 		for _, d := range []*Data{s.data, s.arriving} {
 			if d != nil {
@@ -97,7 +97,7 @@ func Unsave(r *Replay) {
 }
 
 // Wait is Replay.Do, and returns when f has run. After an error it does not run.
-func Wait(r *Replay, n int, f func()) error {
+func (r *Replay) DoAndWait(n int, f func()) error {
 	if err := r.workers.err(); err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (r *Replay) Take(n int) (Shard, error) {
 	} else {
 		s.data, s.missing = nil, true // what its owner may still write is not needed
 	}
-	return Shard{Epoch: s.epoch, KS: data.KS}, Wait(r, n, func() {
+	return Shard{Epoch: s.epoch, KS: data.KS}, r.DoAndWait(n, func() {
 		data.Finish()
 		data.credit(&r.workers.ledger)
 	})
@@ -162,7 +162,7 @@ func (r *Replay) Close() {
 func (r *Replay) End() (*State, error) {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
-	if err := cmp.Or(r.workers.err(), lacking(r)); err != nil {
+	if err := cmp.Or(r.workers.err(), r.checkComplete()); err != nil {
 		r.workers.list = nil
 		r.Close()
 		return nil, err
@@ -214,7 +214,7 @@ func (r *Replay) Records(records []byte, end uint64) error {
 // Now is Records for a few records, which the caller's goroutine carries out, and keeps the memory of. It returns
 // false, and does nothing, if earlier ones are still to be carried out, or if these commit a large saga.
 func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
-	if !r.workers.idle() || commitsMuch(r, records) {
+	if !r.workers.idle() || r.commitsLargeSaga(records) {
 		return false, nil
 	}
 	r.workers.now = true
@@ -232,7 +232,7 @@ const collectAtOnce = 2000
 
 // Collect frees some of what was deleted, on the caller's goroutine, and tells whether there is more. Records do that too,
 // but a shard may get none for long. It does nothing while some are being carried out.
-func Collect(r *Replay) (more bool) {
+func (r *Replay) Collect() (more bool) {
 	if r.closed || !r.workers.idle() {
 		return false
 	}
@@ -257,7 +257,7 @@ func (r *Replay) Flush() error {
 func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	s := r.shard(p.Shard)
 	if kind == changelog.Closed {
-		disown(r, p.Shard)
+		r.dropPreparedParts(p.Shard)
 	}
 	if at <= s.position {
 		return nil
@@ -303,7 +303,7 @@ var errNoShard = errors.New("a change of a shard that is not there")
 
 // lacking returns an error if the node has a shard at the end of the log whose data is not there. A shard that has left before
 // has no checkpoint, though the log may still have its last changes.
-func lacking(r *Replay) error {
+func (r *Replay) checkComplete() error {
 	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
 		if r.shards[n].lacks {
 			return fmt.Errorf("shard %d: %w", n, errNoShard)

@@ -13,7 +13,7 @@ func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
 	if err := p.Set(rec); err != nil {
 		return err
 	}
-	promise(r, p)
+	r.addPrepared(p)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func (s *spares) give(c changelog.Copy) {
 }
 
 // promise adds a prepared saga.
-func promise(r *Replay, p Prepared) {
+func (r *Replay) addPrepared(p Prepared) {
 	if i, known := r.sagas[p.Saga]; known { // its record was written again
 		r.prepared[i] = Prepared{}
 		r.gone++
@@ -56,7 +56,7 @@ func promise(r *Replay, p Prepared) {
 
 // disown drops what prepared sagas have changed at a shard that leaves. Who has taken it over knows of them, and this log may
 // still get their outcomes.
-func disown(r *Replay, n int) {
+func (r *Replay) dropPreparedParts(n int) {
 	for _, i := range r.sagas { // the order has no effect
 		p := &r.prepared[i]
 		p.Parts = slices.DeleteFunc(p.Parts, func(part changelog.Part) bool { return part.Shard == n })
@@ -94,7 +94,7 @@ func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 const maxAtOnce = 256 << 10
 
 // commitsMuch tells whether records commit prepared sagas with more than that. A commit is short whatever it stands for.
-func commitsMuch(r *Replay, records []byte) bool {
+func (r *Replay) commitsLargeSaga(records []byte) bool {
 	if len(r.sagas) == 0 {
 		return false
 	}
@@ -137,7 +137,7 @@ func (r *Replay) Forget(position uint64) {
 
 // Settled returns the copy of a shard, to be read until r is used again. It is nil if that is not there under this epoch, if something
 // is still to be carried out, or if a prepared saga has changed the shard: its client may have its reply.
-func Settled(r *Replay, n int, epoch uint64) *keyspace.Keyspace {
+func (r *Replay) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	d := r.Data(n, epoch)
 	if d == nil || !r.workers.idle() || r.workers.err() != nil {
 		return nil

@@ -91,13 +91,13 @@ func (w *worker) prefetch(changes []change) {
 	}
 	for i := range changes {
 		if c := &changes[i]; c.do == nil {
-			keyspace.PrefetchFields(c.to.KS)
+			c.to.KS.PrefetchFields()
 			data.PrefetchAll(c.to.in)
 		}
 	}
 	for i := range changes {
 		if c := &changes[i]; c.do == nil {
-			keyspace.Prefetch(&w.ahead, c.to.in, c.ops)
+			w.ahead.AddFirstOp(c.to.in, c.ops)
 		}
 	}
 	w.ahead.Fetch()

@@ -24,13 +24,13 @@ type saving struct {
 
 // Sagas returns a frame with all that is known of sagas.
 func (s *Standby) Sagas() []byte {
-	return append(head(nil, frameSagas, s.position), replay.Sagas(s.log)...)
+	return append(head(nil, frameSagas, s.position), s.log.EncodeSagas()...)
 }
 
 // Unsave makes Save save all shards again. After that, and with Sagas, no frame from before the call is needed.
 func (s *Standby) Unsave() {
 	s.endSaving()
-	replay.Unsave(s.log)
+	s.log.MarkUnsaved()
 	for _, d := range s.copies { // the order has no effect
 		d.Unsaved = true
 	}
@@ -47,7 +47,7 @@ func (s *Standby) Save() (frame []byte, err error) {
 		return s.beginSaving()
 	}
 	frame = head(nil, frameOwn, 0)
-	s.err = replay.Wait(s.log, v.shard, func() {
+	s.err = s.log.DoAndWait(v.shard, func() {
 		v.data.Finish()
 		if v.walk.Left() > 0 {
 			ops, _ := v.walk.Next(saveChunk, false)
@@ -65,7 +65,7 @@ func (s *Standby) Save() (frame []byte, err error) {
 }
 
 // Unsaved returns how many shards Save has still to save.
-func Unsaved(s *Standby) (count int) {
+func (s *Standby) UnsavedCount() (count int) {
 	for n, epoch := range s.log.Has() { // the order has no effect
 		if s.log.Data(n, epoch).Unsaved {
 			count++
@@ -79,7 +79,7 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 	s.endSaving()
 	for n, epoch := range s.log.Has() { // any will do
 		if d := s.log.Data(n, epoch); d.Unsaved {
-			s.err = replay.Wait(s.log, n, func() {
+			s.err = s.log.DoAndWait(n, func() {
 				d.Finish()
 				s.saving = &saving{n, epoch, d, keyspace.NewWalk(d.KS, nil)}
 				frame = append(head(head(nil, frameOwn, 0), frameBegin, uint64(n)), origin(d.KS.Origin())...)
@@ -92,7 +92,7 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 
 func (s *Standby) endSaving() {
 	if v := s.saving; v != nil {
-		s.saving, s.err = nil, cmp.Or(s.err, replay.Wait(s.log, v.shard, v.walk.Close))
+		s.saving, s.err = nil, cmp.Or(s.err, s.log.DoAndWait(v.shard, v.walk.Close))
 	}
 }
 
@@ -122,7 +122,7 @@ func (l *Loader) Anew() {
 // Handed notes that the owner has given a shard away, as it is now.
 func (l *Loader) Handed(n int) {
 	if !l.over {
-		replay.Handed(l.s.log, n)
+		l.s.log.MarkHandedOff(n)
 	}
 }
 
@@ -138,7 +138,7 @@ func (l *Loader) Frame(b []byte) error {
 		return err
 	case f.kind == frameSagas:
 		l.s.position = f.n[0]
-		return replay.SetSagas(l.s.log, f.body, f.n[0])
+		return l.s.log.RestoreSagas(f.body, f.n[0])
 	case f.kind == frameRecords:
 		if l.over = f.n[0] > l.until; l.over {
 			f.body, f.n[0] = f.body[:uint64(len(f.body))-min(f.n[0]-l.until, uint64(len(f.body)))], l.until

@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Link brings frames to a Standby, in their order.
@@ -73,7 +72,7 @@ func Exact(n int, e *engine.Engine, ops []byte, position uint64) []byte {
 
 // Digest returns the frame by which a standby compares a slot with what shard n has now.
 func Digest(n int, e *engine.Engine, slot int) []byte {
-	return head(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), keyspace.Digest(e.KS, slot))
+	return head(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), e.KS.Digest(slot))
 }
 
 // Forget makes the standby forget the outcomes of sagas that are in the log before a position.

@@ -112,7 +112,7 @@ func (s *Standby) compare(n int, f *frame) {
 		return
 	}
 	s.log.Do(n, func() {
-		if keyspace.Digest(ks, slot) != want {
+		if ks.Digest(slot) != want {
 			s.Differs.Store(true)
 		}
 	})
@@ -156,19 +156,19 @@ func (s *Standby) abandon() {
 
 // Inherit is replay.Inherit.
 func (s *Standby) Inherit(from *replay.State, of uint64, epochs map[int]uint64) {
-	replay.Inherit(s.log, from, of, epochs, s.position)
+	s.log.ApplyPromotion(from, of, epochs, s.position)
 	s.err = cmp.Or(s.err, s.log.Flush())
 }
 
 // Outcomes is replay.Outcomes.
-func Outcomes(s *Standby) []replay.Outcome { return replay.Outcomes(s.log) }
+func (s *Standby) Outcomes() []replay.Outcome { return s.log.Outcomes() }
 
 // Settled is replay.Settled.
 func (s *Standby) Settled(n int, epoch uint64) *keyspace.Keyspace {
 	if s.err != nil {
 		return nil
 	}
-	return replay.Settled(s.log, n, epoch)
+	return s.log.ReadableKeyspace(n, epoch)
 }
 
 // Has returns the epochs of the shards whose copies are exact.
@@ -176,7 +176,7 @@ func (s *Standby) Has() map[int]uint64 { return s.log.Has() }
 
 // Kept tells which data of a shard Take would return.
 func (s *Standby) Kept(n int) directory.Kept {
-	has := replay.Peek(s.log, n)
+	has := s.log.Peek(n)
 	return directory.Kept{Shard: n, Epoch: has.Epoch, Move: has.Move}
 }
 
@@ -198,7 +198,7 @@ func (s *Standby) Part(now func(n int) (epoch uint64)) {
 }
 
 // Collect is replay.Collect.
-func (s *Standby) Collect() (more bool) { return s.err == nil && replay.Collect(s.log) }
+func (s *Standby) Collect() (more bool) { return s.err == nil && s.log.Collect() }
 
 // Used returns how many bytes the copy takes. Any goroutine may ask.
 func (s *Standby) Used() int64 { return s.log.Used() }

@@ -12,7 +12,6 @@ import (
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/standby"
@@ -142,7 +141,7 @@ func TestStandby(t *testing.T) {
 func TestDigest(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Config.HashMaxEntries, h.Config.SetMaxIntset, h.Config.ZSetMaxEntries, h.Config.ListMaxSize = 2, 2, 2, 9
-	digest := func() uint64 { return keyspace.Digest(h.Engine.KS, int(slot.Of([]byte("{k}")))) }
+	digest := func() uint64 { return h.Engine.KS.Digest(int(slot.Of([]byte("{k}")))) }
 	seen := map[uint64]string{digest(): "nothing"}
 	for _, line := range []string{
 		"SET {k}s 1", "SET {k}s a", "APPEND {k}s b", "EXPIRE {k}s 100", "HSET {k}h a 1", "HSET {k}h b 2 c 3 d 4", "HSET {k}h b 3", "RPUSH {k}l a b c d e f",

@@ -48,7 +48,7 @@ type Groups interface {
 }
 
 // Tell gives all groups to to.
-func Tell(s *Stream, to Groups) {
+func (s *Stream) VisitGroups(to Groups) {
 	to.Count(len(s.groups))
 	for _, g := range s.groups {
 		to.Group(g.name, g.last, g.read, g.pending.n)

@@ -1,24 +1,24 @@
 package stream
 
 // lag returns how many entries a group has not read yet; false: that is not known.
-func lagOf(s *Stream, g *group) (n int64, ok bool) {
+func (s *Stream) lag(g *group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
 	}
 	read := g.read
-	if read == unknown || deletedFrom(s, g.last) {
-		read = addedUpTo(s, g.last)
+	if read == unknown || s.hasTombstonesFrom(g.last) {
+		read = s.entriesAddedUpTo(g.last)
 	}
 	return s.added - read, read != unknown
 }
 
 // deletedFrom tells whether an entry may have been deleted that was at id or behind it.
-func deletedFrom(s *Stream, id ID) bool {
+func (s *Stream) hasTombstonesFrom(id ID) bool {
 	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.end(false).Compare(s.deleted) <= 0 && id.Compare(s.deleted) <= 0
 }
 
 // addedUpTo returns how many entries the stream had when id was its last, or unknown.
-func addedUpTo(s *Stream, id ID) int64 {
+func (s *Stream) entriesAddedUpTo(id ID) int64 {
 	switch at := id.Compare(s.last); {
 	case s.added == 0:
 		return 0

@@ -212,12 +212,12 @@ func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 		if string(p.group) != g.name {
 			p = part{}
 		}
-		more = partsOf(s, g, &p, f)
+		more = s.groupParts(g, &p, f)
 	}
 }
 
 // partsOf calls f with the parts of a group from p on.
-func partsOf(s *Stream, g *group, p *part, f func(name, val []byte) bool) bool {
+func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bool {
 	if p.of == groupItself && !f(s.scratch.groupName([]byte(g.name)), s.scratch.groupValue(g)) {
 		return false
 	}
@@ -282,15 +282,15 @@ func (s *Stream) Put(name, val []byte) bool {
 		s.setState(to)
 		return true
 	case partEntry:
-		return putEntry(s, p.id, &v)
+		return s.putEntry(p.id, &v)
 	}
-	return putGroup(s, &p, &v)
+	return s.putGroup(&p, &v)
 }
 
 // whole tells whether the value was well-formed and is read to its end.
 func (v *values) whole() bool { return !v.bad && len(v.rest) == 0 }
 
-func putEntry(s *Stream, id ID, v *values) bool {
+func (s *Stream) putEntry(id ID, v *values) bool {
 	pairs := make([][]byte, 0, 16)
 	for len(v.rest) > 0 {
 		pairs = append(pairs, v.text(), v.text())
@@ -301,14 +301,14 @@ func putEntry(s *Stream, id ID, v *values) bool {
 	if _, there := s.entries.get(id); there {
 		s.remove(id)
 	}
-	keyspace.WillPart(s.ks, s, s.scratch.entryName(id))
+	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.put(id, pairs, standard.full)
 	s.charge()
 	return true
 }
 
 // putGroup changes a group, or one of its parts. It makes what a part needs: the record of that follows.
-func putGroup(s *Stream, p *part, v *values) bool {
+func (s *Stream) putGroup(p *part, v *values) bool {
 	switch p.of {
 	case groupItself:
 		last, read := ID{v.number(), v.number()}, int64(v.number())-1
@@ -317,13 +317,13 @@ func putGroup(s *Stream, p *part, v *values) bool {
 		}
 	case groupConsumer:
 		if seen := int64(v.number()); v.whole() {
-			s.see(groupFor(s, p.group), p.consumer, seen)
+			s.see(s.ensureGroup(p.group), p.consumer, seen)
 		}
 	default:
 		to := slices.Clone(v.text())
 		d := delivery{time: int64(v.number()), count: int64(v.number())}
 		if v.whole() {
-			g := groupFor(s, p.group)
+			g := s.ensureGroup(p.group)
 			c := g.consumer(to)
 			if c == nil {
 				c = s.see(g, to, 0)
@@ -335,7 +335,7 @@ func putGroup(s *Stream, p *part, v *values) bool {
 	return v.whole()
 }
 
-func groupFor(s *Stream, name []byte) *group {
+func (s *Stream) ensureGroup(name []byte) *group {
 	if g := s.groups.find(name); g != nil {
 		return g
 	}

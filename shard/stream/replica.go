@@ -10,12 +10,12 @@ import (
 // times and lengths are spelled out.
 
 // Trimmed returns the options of XTRIM that leave as many entries as s has.
-func Trimmed(s *Stream) [][]byte {
+func (s *Stream) ExactTrimArgs() [][]byte {
 	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(s.entries.n))}
 }
 
 // Added returns the arguments of an XADD that does what one with args has just done to s. Both begin after the key.
-func Added(s *Stream, args [][]byte) (exact [][]byte) {
+func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	for {
 		switch word := args[0]; {
 		case engine.IsWord(word, "NOMKSTREAM"):
@@ -26,7 +26,7 @@ func Added(s *Stream, args [][]byte) (exact [][]byte) {
 			if sign := string(args[1]); sign == "~" || sign == "=" {
 				args = args[1:]
 			}
-			exact, args = Trimmed(s), args[2:]
+			exact, args = s.ExactTrimArgs(), args[2:]
 		default:
 			return append(append(exact, s.last.Append(nil)), args[1:]...)
 		}
@@ -34,7 +34,7 @@ func Added(s *Stream, args [][]byte) (exact [][]byte) {
 }
 
 // Delivered calls tell with the commands for a read or a claim of one consumer, which has changed these parts of s.
-func Delivered(s *Stream, key []byte, changed []feed.Part, tell func(name string, args ...[]byte)) {
+func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, tell func(name string, args ...[]byte)) {
 	var implied [][][]byte // arguments of XGROUP for what an XCLAIM does too
 	claimed := false
 	for _, c := range changed {

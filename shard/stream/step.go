@@ -49,7 +49,7 @@ var readRow = command.Row{
 
 func read(c *engine.Ctx) {
 	if s, ok := find(c); ok && s != nil {
-		readAfter(s, c, c.Args[2], countOf(c))
+		s.readAfter(c, c.Args[2], countOf(c))
 	}
 }
 
@@ -58,7 +58,7 @@ func countOf(c *engine.Ctx) int64 {
 	return count
 }
 
-func readAfter(s *Stream, c *engine.Ctx, id []byte, count int64) (some bool) {
+func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (some bool) {
 	after, _ := ParseID(id, 0)
 	from, ok := after.Next()
 	if !ok || s.entries.n == 0 || s.entries.end(true).Compare(after) <= 0 {
@@ -91,11 +91,11 @@ func readGroup(c *engine.Ctx) {
 		return
 	}
 	if after, _ := ParseID(c.Args[2], 0); string(c.Args[2]) != NewEntries && after != maxID {
-		readPending(s, c, g, after, countOf(c))
+		s.readPending(c, g, after, countOf(c))
 		return
 	}
 	if s.entries.n > 0 && s.entries.end(true).Compare(g.last) > 0 {
-		readNew(s, c, g, countOf(c))
+		s.readNew(c, g, countOf(c))
 	}
 }
 
@@ -103,8 +103,8 @@ func readGroup(c *engine.Ctx) {
 const NewEntries = ">"
 
 // readNew delivers entries to the consumer, and appends them.
-func readNew(s *Stream, c *engine.Ctx, g *group, count int64) {
-	to := meet(s, c, g, c.Args[5])
+func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
+	to := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}
@@ -113,10 +113,10 @@ func readNew(s *Stream, c *engine.Ctx, g *group, count int64) {
 	d := delivery{time: c.Now(), count: 1, to: to.number}
 	n, start := int64(0), len(c.Out.Buf)
 	s.entries.each(from, maxID, false, func(e *Entry) bool {
-		if read != unknown && !deletedFrom(s, e.ID) {
+		if read != unknown && !s.hasTombstonesFrom(e.ID) {
 			read++
 		} else if s.added != 0 {
-			read = addedUpTo(s, e.ID)
+			read = s.entriesAddedUpTo(e.ID)
 		}
 		last = e.ID
 		writeEntry(c.Out, e)
@@ -132,8 +132,8 @@ func readNew(s *Stream, c *engine.Ctx, g *group, count int64) {
 
 // readPending appends what the consumer has pending behind an ID: of deleted entries the ID only. The others
 // are delivered once more.
-func readPending(s *Stream, c *engine.Ctx, g *group, after ID, count int64) {
-	to := meet(s, c, g, c.Args[5])
+func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
+	to := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}

@@ -83,14 +83,14 @@ var standard = (*limits)(engine.DefaultConfig())
 
 func (s *Stream) setState(to state) {
 	if to != s.state {
-		keyspace.WillPart(s.ks, s, stateName)
+		s.ks.WillSetPart(s, stateName)
 		s.state = to
 	}
 }
 
 // add adds an entry behind all others.
 func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
-	keyspace.WillPart(s.ks, s, s.scratch.entryName(id))
+	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.add(id, pairs, (*limits)(cfg).full)
 	to := s.state
 	to.last, to.added = id, to.added+1
@@ -100,7 +100,7 @@ func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
 
 // remove removes an entry that is there.
 func (s *Stream) remove(id ID) {
-	keyspace.WillPart(s.ks, s, s.scratch.entryName(id))
+	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.remove(id)
 	s.charge()
 }
@@ -113,7 +113,7 @@ func (s *Stream) removeFirst(count int) {
 	for range count {
 		e, _ := r.next()
 		if s.ks.Reported() {
-			keyspace.WillPart(s.ks, s, s.scratch.entryName(e.ID))
+			s.ks.WillSetPart(s, s.scratch.entryName(e.ID))
 		}
 	}
 	s.entries.cut(0, len(s.ks.Arena.Val(n.ref))-len(r.rest), size-len(r.rest), uint32(count))
@@ -122,13 +122,13 @@ func (s *Stream) removeFirst(count int) {
 
 // setGroup makes or changes a group.
 func (s *Stream) setGroup(name []byte, last ID, read int64) *group {
-	keyspace.WillPart(s.ks, s, s.scratch.groupName(name))
-	g := makeGroup(s, name)
+	s.ks.WillSetPart(s, s.scratch.groupName(name))
+	g := s.findOrAddGroup(name)
 	g.last, g.read = last, read
 	return g
 }
 
-func makeGroup(s *Stream, name []byte) *group {
+func (s *Stream) findOrAddGroup(name []byte) *group {
 	i, found := s.groups.at(name)
 	if !found {
 		s.groups = slices.Insert(s.groups, i, &group{name: string(name), read: unknown})
@@ -143,7 +143,7 @@ func (s *Stream) destroy(g *group) {
 	for len(g.consumers) > 0 {
 		s.removeConsumer(g, g.consumers[len(g.consumers)-1])
 	}
-	keyspace.WillPart(s.ks, s, s.scratch.groupName([]byte(g.name)))
+	s.ks.WillSetPart(s, s.scratch.groupName([]byte(g.name)))
 	i, _ := s.groups.at([]byte(g.name))
 	s.groups = slices.Delete(s.groups, i, i+1)
 	s.parts--
@@ -153,13 +153,13 @@ func (s *Stream) destroy(g *group) {
 
 // see makes a consumer, or changes when it was seen.
 func (s *Stream) see(g *group, name []byte, now int64) *consumer {
-	keyspace.WillPart(s.ks, s, s.scratch.consumerName(g, name))
-	c := makeConsumer(s, g, name)
+	s.ks.WillSetPart(s, s.scratch.consumerName(g, name))
+	c := s.findOrAddConsumer(g, name)
 	c.seen = now
 	return c
 }
 
-func makeConsumer(s *Stream, g *group, name []byte) *consumer {
+func (s *Stream) findOrAddConsumer(g *group, name []byte) *consumer {
 	had, before := len(g.consumers), g.heapBytes()
 	c := g.addConsumer(name)
 	if len(g.consumers) > had {
@@ -173,7 +173,7 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 	for c.pending.n > 0 {
 		s.acknowledge(g, c.pending.last())
 	}
-	keyspace.WillPart(s.ks, s, s.scratch.consumerName(g, []byte(c.name)))
+	s.ks.WillSetPart(s, s.scratch.consumerName(g, []byte(c.name)))
 	before := g.heapBytes()
 	g.dropConsumer(c)
 	s.parts--
@@ -182,7 +182,7 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 
 // deliver makes an entry pending, or changes how it was delivered.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
-	keyspace.WillPart(s.ks, s, s.scratch.pendingName(g, id))
+	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	had, before := g.pending.n, g.heapBytes()
 	g.deliver(id, d)
 	s.parts += g.pending.n - had
@@ -191,7 +191,7 @@ func (s *Stream) deliver(g *group, id ID, d delivery) {
 
 // acknowledge removes a pending entry that is there.
 func (s *Stream) acknowledge(g *group, id ID) {
-	keyspace.WillPart(s.ks, s, s.scratch.pendingName(g, id))
+	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	before := g.heapBytes()
 	g.drop(id)
 	s.parts--

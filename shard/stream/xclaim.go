@@ -169,7 +169,7 @@ func (k *claim) options(c *engine.Ctx, i int) (last ID, ok bool) {
 // pending.
 func (k *claim) take(c *engine.Ctx, id ID, d *delivery) {
 	if k.to == nil {
-		k.to = meet(k.s, c, k.group, c.Args[3])
+		k.to = k.s.activeConsumer(c, k.group, c.Args[3])
 	}
 	to := delivery{time: k.time, to: k.to.number, count: 1}
 	if d != nil {
@@ -191,7 +191,7 @@ func (k *claim) take(c *engine.Ctx, id ID, d *delivery) {
 }
 
 // meet returns the consumer of that name, which has just been seen, and makes it if it is not there.
-func meet(s *Stream, c *engine.Ctx, g *group, name []byte) *consumer {
+func (s *Stream) activeConsumer(c *engine.Ctx, g *group, name []byte) *consumer {
 	isNew := g.consumer(name) == nil
 	of := s.see(g, name, c.Now())
 	if isNew {

@@ -127,16 +127,16 @@ func xinfoGroups(c *engine.Ctx) {
 		c.Out.Int(int64(g.pending.n))
 		c.Out.BulkString("last-delivered-id")
 		writeID(c.Out, g.last)
-		writeProgress(s, c.Out, g)
+		s.writeProgress(c.Out, g)
 	}
 }
 
 // writeProgress appends how many entries a group has read, and how many not.
-func writeProgress(s *Stream, w *reply.Writer, g *group) {
+func (s *Stream) writeProgress(w *reply.Writer, g *group) {
 	w.BulkString("entries-read")
 	writeKnown(w, g.read, g.read != unknown)
 	w.BulkString("lag")
-	lag, known := lagOf(s, g)
+	lag, known := s.lag(g)
 	writeKnown(w, lag, known)
 }
 

@@ -43,7 +43,7 @@ func xinfoStream(c *engine.Ctx) {
 		return
 	}
 	if len(c.Args) == 3 {
-		writeInfo(s, c.Out, 10)
+		s.writeInfo(c.Out, 10)
 		c.Out.BulkString("groups")
 		c.Out.Int(int64(len(s.groups)))
 		c.Out.BulkString("first-entry")
@@ -66,18 +66,18 @@ func xinfoStream(c *engine.Ctx) {
 			count = fullCount
 		}
 	}
-	writeInfo(s, c.Out, 9)
+	s.writeInfo(c.Out, 9)
 	c.Out.BulkString("entries")
 	s.entries.writeRange(c.Out, ID{}, maxID, false, count)
 	c.Out.BulkString("groups")
 	c.Out.Array(len(s.groups))
 	for _, g := range s.groups {
-		writeGroup(s, c.Out, g, count)
+		s.writeGroup(c.Out, g, count)
 	}
 }
 
 // writeInfo announces so many fields, and appends the first seven.
-func writeInfo(s *Stream, w *reply.Writer, fields int) {
+func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.Map(fields)
 	w.BulkString("length")
 	w.Int(int64(s.entries.n))
@@ -96,13 +96,13 @@ func writeInfo(s *Stream, w *reply.Writer, fields int) {
 }
 
 // writeGroup appends a group with at most count pending entries, and as many of each consumer; 0: all.
-func writeGroup(s *Stream, w *reply.Writer, g *group, count int64) {
+func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	w.Map(7)
 	w.BulkString("name")
 	w.BulkString(g.name)
 	w.BulkString("last-delivered-id")
 	writeID(w, g.last)
-	writeProgress(s, w, g)
+	s.writeProgress(w, g)
 	w.BulkString("pel-count")
 	w.Int(int64(g.pending.n))
 	w.BulkString("pending")

@@ -129,7 +129,7 @@ func recall(d *directory.Directory, of directory.Process, copies Copies) (commit
 			continue
 		}
 		before.With(func(l Log) {
-			for _, o := range standby.Outcomes(l.Standby()) {
+			for _, o := range l.Standby().Outcomes() {
 				if o.Of = cmp.Or(o.Of, uint64(f.Process)); o.Committed {
 					committed = append(committed, o)
 				}

@@ -78,11 +78,11 @@ func (l *List) Len() int { return l.length }
 func (l *List) MemBytes() int { return listBytes + l.mem }
 
 // Nodes returns how many nodes a list has.
-func Nodes(l *List) int { return int(l.nodes) }
+func (l *List) Nodes() int { return int(l.nodes) }
 
 // EachNode calls f with the entries of each node and their number, from the node on that begins
 // with element i, until f returns false. A plain node is one element, without any encoding.
-func EachNode(l *List, i int, f func(entries []byte, n int, plain bool) bool) {
+func (l *List) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	if i >= l.length {
 		return
 	}
