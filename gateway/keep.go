@@ -47,7 +47,19 @@ const dumpName = "dump.rdb"
 
 // keeper keeps the keys of the cluster in a file. It implements session.Saves.
 type keeper struct {
-	saves
+	mu      sync.Mutex
+	running *saving       // nil: none is under way
+	tried   time.Time     // when the last one ended
+	why     string        // it has failed, "": it has not
+	took    time.Duration // the last one that did not fail
+	count   int
+	written atomic.Int64 // keys, by the one under way
+
+	ticking atomic.Bool // tick is at work
+
+	flushing   sync.Mutex    // held during a save after FLUSHALL
+	flushSaves atomic.Uint64 // the number of such saves that have begun
+
 	g      *Gateway
 	ctx    context.Context // ends with the node
 	cancel context.CancelFunc

@@ -8,8 +8,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/directory"
@@ -20,22 +18,6 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
-// saves saves the keys of the cluster while it serves: SAVE, BGSAVE, and save points.
-type saves struct {
-	mu      sync.Mutex
-	running *saving       // nil: none is under way
-	tried   time.Time     // when the last one ended
-	why     string        // it has failed, "": it has not
-	took    time.Duration // the last one that did not fail
-	count   int
-	written atomic.Int64 // keys, by the one under way
-
-	ticking atomic.Bool // tick is at work
-
-	flushing   sync.Mutex    // held during a save after FLUSHALL
-	flushSaves atomic.Uint64 // the number of such saves that have begun
-}
-
 // saving is a save under way.
 type saving struct {
 	began  time.Time
@@ -45,8 +27,8 @@ type saving struct {
 
 // Begin implements session.Saves.
 func (k *keeper) Begin(done func(error)) bool {
-	k.saves.mu.Lock()
-	defer k.saves.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if k.running != nil {
 		return false
 	}
@@ -77,8 +59,8 @@ func (k *keeper) ended(ctx context.Context, s *saving, saved settings.Saved, err
 	default:
 		k.publish(ctx, settings.LastSave, last.String())
 	}
-	k.saves.mu.Lock()
-	defer k.saves.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if err != nil && ctx.Err() == nil && why != k.why {
 		k.g.log.Error("the keys could not be saved", "file", k.Path(), "error", err)
 	}
@@ -109,8 +91,8 @@ func (k *keeper) now(ctx context.Context) error {
 
 // runningSave returns the save in progress, or nil.
 func (k *keeper) runningSave() *saving {
-	k.saves.mu.Lock()
-	defer k.saves.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	return k.running
 }
 
@@ -199,8 +181,8 @@ func (k *keeper) Status() session.SaveStatus {
 	if last.At != 0 {
 		st.Last = time.Unix(last.At, 0)
 	}
-	k.saves.mu.Lock()
-	defer k.saves.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if st.Took, st.Count = k.took, k.count; k.running != nil {
 		st.Began = k.running.began
 	}
@@ -236,9 +218,9 @@ func (k *keeper) due(now time.Time) bool {
 	if k.g.Server.Fenced() || k.missing() > 0 || slices.ContainsFunc(d.Members, lower) {
 		return false
 	}
-	k.saves.mu.Lock()
+	k.mu.Lock()
 	waits := k.running != nil || k.why != "" && now.Sub(k.tried) < retryAfter
-	k.saves.mu.Unlock()
+	k.mu.Unlock()
 	since := k.g.Server.Started
 	if set.Last.At != 0 {
 		since = time.Unix(set.Last.At, 0)

@@ -41,7 +41,11 @@ type storage struct {
 	partners *partner.Partners
 	links    links
 
-	checkpoints
+	ctx       context.Context
+	rewriting atomic.Bool // of all shards; or they will be at once
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
+
 	// nextExpiry is the log position from which expireOutcomes is due again.
 	nextExpiry atomic.Uint64
 	pruning    atomic.Bool // pruneSetAside is at work, or has finished
@@ -51,14 +55,6 @@ type storage struct {
 	past  *coordinator.Past
 	lock  *disk.OS
 	power power
-}
-
-// checkpoints are those that are being made.
-type checkpoints struct {
-	ctx       context.Context
-	rewriting atomic.Bool // of all shards; or they will be at once
-	cancel    context.CancelFunc
-	done      sync.WaitGroup
 }
 
 const (

@@ -57,7 +57,12 @@ type Config struct {
 	// What else others are told.
 	ClientPort, ActorPort, StreamPort int
 	Zone                              string
-	Part
+
+	// Isolated: this node joins nobody, and nobody joins it.
+	Isolated bool
+	// Witness: this node founds no cluster, as it keeps no data.
+	Witness bool
+
 	Logger *slog.Logger
 	// OnChange is given the whole list whenever it has changed, the newest only, in
 	// order, always from the same goroutine. It must not call Shutdown.
@@ -65,14 +70,6 @@ type Config struct {
 	Timing   Timing
 
 	discoveryPort int // set by Start; 0 if the node listens only on its gossip port
-}
-
-// Part is how far a node takes part.
-type Part struct {
-	// Isolated: this node joins nobody, and nobody joins it.
-	Isolated bool
-	// Witness: this node founds no cluster, as it keeps no data.
-	Witness bool
 }
 
 // Timing is what tests shorten. Zero values stand for what a node uses.

@@ -35,32 +35,26 @@ type process struct {
 	number      directory.Number
 	incarnation uint64
 	dead        bool
-	standing
-	env   *saga.Env
-	sagas *coordinator.Coordinators
-	eventLoop
-	storage
-	shards  []*shardNode // nil: it was never here
-	streams []*stream    // by number, nil: none just now
-	moves   []*move      // by shard, of which it is the source
-	reach
-}
 
-// standing is what the catalog's leader hears of a process, and what that has from it.
-type standing struct {
 	thawed int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
 	beats  uint64        // heartbeats sent
 	lease  catalog.Lease // by its node's monotonic clock
-}
 
-// eventLoop is what drives short sagas, and who makes their calls.
-type eventLoop struct {
+	env   *saga.Env
+	sagas *coordinator.Coordinators
+
 	grouper    *coordinator.Grouper
 	submitted  map[*saga.Call]*op // whose sagas are to begin
 	tickets    map[uint64]*op     // that the loop drives
 	lastTicket uint64
 	inTurn     bool // a coordinator is at its turn
 	outlets    outlets
+
+	storage
+	shards  []*shardNode // nil: it was never here
+	streams []*stream    // by number, nil: none just now
+	moves   []*move      // by shard, of which it is the source
+	reach
 }
 
 // start starts a process.
@@ -78,7 +72,7 @@ func (n *node) start() {
 	}
 	n.started = w.now
 	p := &process{
-		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), eventLoop: eventLoop{submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{}},
+		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
 		shards:  make([]*shardNode, w.o.Setup.shards),
 		streams: make([]*stream, len(w.nodes)),
 		moves:   make([]*move, w.o.Setup.shards),

@@ -135,27 +135,19 @@ type World struct {
 	times   []timing // by shard
 	ledger  *ledger  // nil: there are no blackouts
 	errs    []string
-	counts
-	ending
 
-	// Stats tell what the run has met.
-	Stats Stats
-}
-
-// counts number what there has been.
-type counts struct {
 	tags    int // values that tell writes apart
 	arrows  int
 	crossed int
-}
 
-// ending is how far a world has come to rest.
-type ending struct {
 	calm      bool  // nothing goes wrong any more
 	awakeAt   int64 // from when on no node is paused either
 	calmedAt  int64 // since when all nodes know of each other, 0: not yet
 	free      int64 // when last nothing was left that others have to wait for
 	settledAt int64 // when nothing of any saga was left, 0: not yet
+
+	// Stats tell what the run has met.
+	Stats Stats
 }
 
 // Stats count what runs have met.

@@ -22,7 +22,13 @@ type run struct {
 	undo    bool   // all that it has done is to be undone: see Proxy.Undo
 	final   []Step // which the shards carry out when they prepare: see Tx.Finish
 	replies bool   // to the final step is the end of out: see Tx.Last
-	copying
+
+	copies    bool // the program may have a workspace: it is a script
+	confined  bool // it is a group of scripts that have their keys: it stops if it wants anything more
+	workspace *workspace
+	heard     heard
+	misled    bool // it was stopped, and is to run again without a workspace
+
 	tooLarge bool // it was stopped because it exceeded the reply limit
 
 	steps []Step        // wanted, with
@@ -30,15 +36,6 @@ type run struct {
 	ask   func()        // wanted: to be run where Call.Local lives
 
 	coroutine
-}
-
-// copying is what a run has of copies of keys, see workspace.
-type copying struct {
-	copies    bool // the program may have a workspace: it is a script
-	confined  bool // it is a group of scripts that have their keys: it stops if it wants anything more
-	workspace *workspace
-	heard     heard
-	misled    bool // it was stopped, and is to run again without a workspace
 }
 
 // coroutine runs a program until it wants something.
@@ -63,7 +60,7 @@ func (e *Env) start(call *Call, hurries, withWorkspace bool) *run {
 // restart is start with the memory of a run that has ended.
 func (e *Env) resetRun(r *run, call *Call, hurries, withWorkspace bool) {
 	*r = run{
-		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, hurries: hurries, copying: copying{copies: withWorkspace},
+		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, hurries: hurries, copies: withWorkspace,
 		tx: Tx{buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0], index: r.tx.index}},
 	}
 	if call.Block != nil {

@@ -24,39 +24,7 @@ type Env struct {
 	// Where is the newest directory: which member has a shard.
 	Where  *directory.Store
 	Shards []*shard.Handle
-	outside
-	Pulse Pulse
-	// Tally counts the keys of this node's shards; nil: they are not counted.
-	Tally *engine.Tally
-	// Memory keeps the node within its maxmemory.
-	Memory *shard.Memory
-	// KeyCounters keeps the counters of the shards that this node has closed.
-	KeyCounters engine.NodeCounters
-	sizing
-	// Config is the configuration of the shards.
-	Config atomic.Pointer[engine.Config]
-	// NewWorkspace returns an empty engine for a workspace, with all slots; nil: scripts run
-	// without workspaces.
-	NewWorkspace func() *engine.Engine
 
-	// Eras tell participants what they may forget.
-	Eras participant.Eras
-	counters
-
-	registry
-	spares
-}
-
-// sizing is what depends on how much data there is.
-type sizing struct {
-	// Cold tells that the node has so many keys that prefetching is worth its cost, see
-	// shard.ColdKeys.
-	Cold   atomic.Bool
-	Slices Slices
-}
-
-// outside is what sagas use besides shards.
-type outside struct {
 	Log     *changelog.Log // of changes, nil: the node has none
 	Scripts *script.Engine
 	Running *Running
@@ -76,6 +44,36 @@ type outside struct {
 	// Flushed is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil if the reply
 	// need not wait. It may be nil.
 	Flushed func(*Call) (beforeReply func(done func()))
+
+	Pulse Pulse
+	// Tally counts the keys of this node's shards; nil: they are not counted.
+	Tally *engine.Tally
+	// Memory keeps the node within its maxmemory.
+	Memory *shard.Memory
+	// KeyCounters keeps the counters of the shards that this node has closed.
+	KeyCounters engine.NodeCounters
+
+	// Cold tells that the node has so many keys that prefetching is worth its cost, see
+	// shard.ColdKeys.
+	Cold   atomic.Bool
+	Slices Slices
+
+	// Config is the configuration of the shards.
+	Config atomic.Pointer[engine.Config]
+	// NewWorkspace returns an empty engine for a workspace, with all slots; nil: scripts run
+	// without workspaces.
+	NewWorkspace func() *engine.Engine
+
+	// Eras tell participants what they may forget.
+	Eras participant.Eras
+
+	ids      atomic.Uint64 // the last identity of a saga, without the process
+	attempts atomic.Uint64 // the last attempt of any saga
+	seeds    atomic.Uint32 // the last of scripts
+
+	registry
+
+	workspaces chan *workspace
 }
 
 // registry has what the package knows of commands. Its slices are by command.Info.ID.
@@ -92,26 +90,14 @@ type registry struct {
 	DBSize      *command.Info // the same
 }
 
-// spares has memory that waits for its next use.
-type spares struct {
-	workspaces chan *workspace
-}
-
-// counters have the last numbers that this process has given.
-type counters struct {
-	ids      atomic.Uint64 // the last identity of a saga, without the process
-	attempts atomic.Uint64 // the last attempt of any saga
-	seeds    atomic.Uint32 // the last of scripts
-}
-
 // NewEnv returns an Env in which the table's commands have their programs.
 func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
 		Table:   table,
 		Where:   &directory.Store{},
 		Memory:  shard.NewMemory(),
-		sizing:  sizing{Slices: UsualSlices},
-		outside: outside{Scripts: script.New(script.Options{}), Running: &Running{}},
+		Slices:  UsualSlices,
+		Scripts: script.New(script.Options{}), Running: &Running{},
 		registry: registry{
 			programs:    make([]Program, table.Len()),
 			plans:       make([]*Plan, table.Len()),
@@ -121,7 +107,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 			inWorkspace: make([]bool, table.Len()),
 			byName:      map[string]*command.Info{},
 		},
-		spares: spares{make(chan *workspace, keptWorkspaces)},
+		workspaces: make(chan *workspace, keptWorkspaces),
 	}
 	byRow := map[*command.Row]Command{}
 	for _, c := range commands {

@@ -190,12 +190,7 @@ type Tx struct {
 	buffers
 	deferred    []func()
 	beforeReply func(done func()) // see HoldReply
-	scripting
-	then Queued // see Then
-}
 
-// scripting is what a Tx knows of the script that it runs.
-type scripting struct {
 	scripted bool // the program under way is a command of a script
 	unheard  bool // whose reply the script does not want
 	script   *scriptRun
@@ -203,6 +198,8 @@ type scripting struct {
 	Prepared any
 
 	functions *script.Functions // as the transaction has changed them, nil: it has not
+
+	then Queued // see Then
 }
 
 // buffers is memory that a Tx uses for each program.

@@ -9,7 +9,7 @@ import (
 )
 
 func workspaceEnv() *Env {
-	env := &Env{spares: spares{workspaces: make(chan *workspace, keptWorkspaces)}}
+	env := &Env{workspaces: make(chan *workspace, keptWorkspaces)}
 	env.Config.Store(engine.DefaultConfig())
 	env.NewWorkspace = func() *engine.Engine { return engine.New(engine.Options{Slots: slot.Count}) }
 	return env

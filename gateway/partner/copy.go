@@ -39,33 +39,17 @@ type copied struct {
 	failed atomic.Pointer[error]
 
 	mu sync.Mutex
-	holding
-	had    uint64 // up to where it had the log by an earlier link
-	over   bool   // it was taken or dropped: nothing is acknowledged any more
-	frozen bool   // its owner is dead: nothing is acknowledged any more either
-	left   int    // bytes of a frame that has not come whole
-	behind
-	received uint64
-	position uint64
-	answer   []byte
-}
 
-// holding is what has been carried out.
-type holding struct {
 	standby *standby.Standby                // of the goroutine, while busy
 	weighed atomic.Pointer[standby.Standby] // the same, for whoever asks how much memory it takes
 	disk    stored
 	tail    backlog
-}
 
-func (c *copied) keep(s *standby.Standby) {
-	c.standby = s
-	c.weighed.Store(s)
-	s.ChargeTo(c.accounts())
-}
+	had    uint64 // up to where it had the log by an earlier link
+	over   bool   // it was taken or dropped: nothing is acknowledged any more
+	frozen bool   // its owner is dead: nothing is acknowledged any more either
+	left   int    // bytes of a frame that has not come whole
 
-// behind are frames that wait to be carried out.
-type behind struct {
 	frames [][]byte
 	bytes  int // of those, and of what the goroutine has
 	busy   bool
@@ -73,6 +57,16 @@ type behind struct {
 	since  time.Time // when the first of them came
 	idle   sync.Cond
 	paused *netloop.Conn // nil: the link is read
+
+	received uint64
+	position uint64
+	answer   []byte
+}
+
+func (c *copied) keep(s *standby.Standby) {
+	c.standby = s
+	c.weighed.Store(s)
+	s.ChargeTo(c.accounts())
 }
 
 func newCopied(of directory.Copy, sock net.Conn, p *Partners) *copied {

@@ -77,19 +77,11 @@ type link struct {
 	err   error     // why it is over, nil: it is not
 	over  chan struct{}
 	asked chan []byte // answers to frameAsk
-	outgoing
-	progress
-}
 
-// outgoing are frames to be sent.
-type outgoing struct {
 	waiting [][]byte // frames, or parts of them, for the writer
 	unsent  int      // bytes of those, and of what it is writing
 	buf     []byte   // memory for small frames
-}
 
-// progress tells how far the partner is.
-type progress struct {
 	sent     uint64        // bytes of all frames
 	received uint64        // of those, as the partner says
 	silence  int           // ticks since received has grown
@@ -100,11 +92,12 @@ type progress struct {
 	owed     uint64        // position that it must have before it counts as in sync
 	paid     chan struct{} // closed once it has that
 	quiet    chan struct{} // has an element if it has been silent for too long
+
 }
 
 // newLink returns a link to a partner, which gets nothing yet, see start.
 func newLink(sock net.Conn) *link {
-	l := &link{sock: netloop.NewWire(sock), over: make(chan struct{}), asked: make(chan []byte, 1), progress: progress{paid: make(chan struct{}), quiet: make(chan struct{}, 1)}}
+	l := &link{sock: netloop.NewWire(sock), over: make(chan struct{}), asked: make(chan []byte, 1), paid: make(chan struct{}), quiet: make(chan struct{}, 1)}
 	l.room.L = &l.mu
 	return l
 }

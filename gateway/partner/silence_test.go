@@ -12,7 +12,7 @@ import (
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
 func TestSilence(t *testing.T) {
-	l := &link{progress: progress{gates: true, owed: paid, quiet: make(chan struct{}, 1)}}
+	l := &link{gates: true, owed: paid, quiet: make(chan struct{}, 1)}
 	dropped := func(suspected bool) (ticks int) {
 		for l.sent++; len(l.quiet) == 0; ticks++ {
 			l.silent(suspected)

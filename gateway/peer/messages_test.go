@@ -21,7 +21,7 @@ func TestMessagesThatComeTooLate(t *testing.T) {
 		return nil
 	})
 	open := func(incarnation uint64) *serving {
-		return &serving{net: n, caller: caller{from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}}
+		return &serving{net: n, from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}
 	}
 	old, now := open(1), open(1)
 	say := func(s *serving, lane, number uint64, what string) error {

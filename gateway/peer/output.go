@@ -3,20 +3,8 @@ package peer
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/wire"
 )
-
-// output is what a stream has for its peer. Frames that tell of what this node has done wait
-// until its log is safe so far; clients' commands do not.
-type output struct {
-	out   []byte // frames that the connection has not been given, from sent on
-	sent  int
-	gated changelog.Held
-	wakes bool // the log will call when more is safe
-	torn  bool // out begins within a frame
-	flown flown
-}
 
 // renew makes room for the next frames, once all were sent.
 func (s *stream) renew() {

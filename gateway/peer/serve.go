@@ -16,7 +16,14 @@ type serving struct {
 	net  *Net
 	loop *Loop
 	conn *netloop.Conn
-	caller
+
+	from    directory.Number // 0 before its hello
+	patient *time.Timer      // until then
+	process uint64           // its incarnation
+	lanes   *lanes
+	barrier barrier
+	rides   rides
+
 	request    wire.Request
 	prefetched prefetched
 	large      largeFrame
@@ -29,16 +36,6 @@ type serving struct {
 	fenced     bool
 	served     uint64 // requests and orders in this turn
 	called     called
-}
-
-// caller is what is known of the peer that has opened a stream.
-type caller struct {
-	from    directory.Number // 0 before its hello
-	patient *time.Timer      // until then
-	process uint64           // its incarnation
-	lanes   *lanes
-	barrier barrier
-	rides   rides
 }
 
 // outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.

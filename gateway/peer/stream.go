@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -27,7 +28,14 @@ type stream struct {
 	loop *Loop
 	to   directory.Number
 	conn *netloop.Conn
-	output
+
+	out   []byte // frames that the connection has not been given, from sent on
+	sent  int
+	gated changelog.Held
+	wakes bool // the log will call when more is safe
+	torn  bool // out begins within a frame
+	flown flown
+
 	dirty      bool // is in loop.dirty
 	asked      asked
 	generation atomic.Uint64 // of requests, see barrier

@@ -24,15 +24,12 @@ type Samples struct {
 	History figures.History
 	Work    figures.Rates // commands of each shard
 	Names   Surveyor
-	Probed
-	Said   *figures.Lines // of the node's log, nil: nobody remembers them
-	before counted
-}
 
-// Probed is what only the file system knows. That may take long, so event loops do not ask it.
-type Probed struct {
 	Disk     atomic.Int64 // which part of the disk of the log is used, in thousandths
 	CertEnds atomic.Int64 // when the node's certificate expires, in Unix milliseconds
+
+	Said   *figures.Lines // of the node's log, nil: nobody remembers them
+	before counted
 }
 
 // sample is how far the counters were at a time in Unix milliseconds.

@@ -165,7 +165,18 @@ type Server struct {
 	Memory      MemoryStats
 	Started     time.Time
 	Ports       Ports
-	Services
+
+	Guard    Guard
+	Hub      Hub
+	Config   Config
+	Cluster  Cluster // nil: the node is not in a cluster
+	Shutdown Shutdown
+	Saves    Saves
+	Replicas Replicas
+	Importer Importer
+	Feed     *feed.Feed // takes what replicas are to hear besides changes of keys
+	Copies   Copies     // nil: clients have none
+
 	// RunID is the node's own, 40 hexadecimal digits, new at each start.
 	RunID string
 
@@ -182,20 +193,6 @@ type Server struct {
 	nextID   atomic.Uint64
 	mu       sync.Mutex
 	clients  map[uint64]*Session
-}
-
-// Services are what commands use that concerns the whole node.
-type Services struct {
-	Guard    Guard
-	Hub      Hub
-	Config   Config
-	Cluster  Cluster // nil: the node is not in a cluster
-	Shutdown Shutdown
-	Saves    Saves
-	Replicas Replicas
-	Importer Importer
-	Feed     *feed.Feed // takes what replicas are to hear besides changes of keys
-	Copies   Copies     // nil: clients have none
 }
 
 // Saves saves the keys of the whole cluster in a file of this node.
@@ -332,11 +329,7 @@ type worker struct {
 	began      time.Time // of the command that was timed last
 	turnCounts
 	scratch
-	elsewhere
-}
 
-// elsewhere is what a loop awaits from other nodes.
-type elsewhere struct {
 	driving int // calls in flight that the loop coordinates
 	waiting int // sessions that await replies
 	grouper *coordinator.Grouper

@@ -27,14 +27,10 @@ type Log struct {
 	readers []*Reader
 	moved   []func() // called when safe grows
 
-	passes
-	sagas sagas
-}
-
-// passes tell up to where readers have taken records.
-type passes struct {
 	passing sync.Mutex // held while they do
 	passed  atomic.Uint64
+
+	sagas sagas
 }
 
 // mode is what is read for each record, and seldom changes.

@@ -51,16 +51,13 @@ type branch struct {
 	next    *branch           // among the spare ones
 	logged  changelog.Branch
 	journal keyspace.Journal
-	sequel
-}
 
-// sequel is what is to be done when a branch ends.
-type sequel struct {
 	ready   []keyspace.Key // keys its steps made ready
 	serve   []keyspace.Key // keys that are to be looked at however it ends
 	behind  []keyspace.Key // ready keys whose waiters wait until it ends, see ahead
 	notes   []note
 	expired []keyspace.Key // keys whose time had come
+
 }
 
 // note is a keyspace event that is held back until the saga commits.

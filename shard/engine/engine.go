@@ -32,10 +32,25 @@ type Engine struct {
 	rand     *rng.Rand
 	locks    locks.Table
 	branches branches
-	watches
-	waits
+
+	watched  map[watchKey]*watchEntry
+	versions uint64 // the last version of any key
+	copies   copies
+
+	waiting   map[watchKey]*waitQueue
+	positions uint64         // the last position in any queue
+	ready     []keyspace.Key // whose waiters may be served
+
 	assignment
-	transfers
+
+	// Behind is Progress.Behind of an export, else 0. Any goroutine may read it.
+	Behind  atomic.Int64
+	export  *export
+	imports *importing
+	arrived arrived
+	walks   []*Walk              // under way, also the export's
+	retired []*keyspace.Keyspace // data that has moved away, to be freed
+
 	counting
 	tallied tallied
 }
@@ -84,15 +99,15 @@ type Options struct {
 // New returns an empty shard.
 func New(o Options) *Engine {
 	e := &Engine{
-		KS:         keyspace.New(o.FirstSlot, o.Slots, o.Seed),
-		handlers:   o.Handlers,
-		recording:  newRecording(&o),
-		cfg:        o.Config,
-		rand:       rng.New(o.Seed),
-		locks:      locks.Table{Seed: o.Seed},
-		branches:   branches{scratch: &scratch{}},
-		watches:    watches{watched: map[watchKey]*watchEntry{}, copies: copies{node: o.Tracking}},
-		waits:      waits{waiting: map[watchKey]*waitQueue{}},
+		KS:        keyspace.New(o.FirstSlot, o.Slots, o.Seed),
+		handlers:  o.Handlers,
+		recording: newRecording(&o),
+		cfg:       o.Config,
+		rand:      rng.New(o.Seed),
+		locks:     locks.Table{Seed: o.Seed},
+		branches:  branches{scratch: &scratch{}},
+		watched:   map[watchKey]*watchEntry{}, copies: copies{node: o.Tracking},
+		waiting:    map[watchKey]*waitQueue{},
 		assignment: assignment{epoch: 1, closed: o.Closed},
 	}
 	e.memory = o.Memory

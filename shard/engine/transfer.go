@@ -2,23 +2,11 @@ package engine
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 )
-
-// transfers has the shard's data that is being exported, imported or freed.
-type transfers struct {
-	// Behind is Progress.Behind of an export, else 0. Any goroutine may read it.
-	Behind  atomic.Int64
-	export  *export
-	imports *importing
-	arrived arrived
-	walks   []*Walk              // under way, also the export's
-	retired []*keyspace.Keyspace // data that has moved away, to be freed
-}
 
 // arrived tells where the shard's data has come from.
 type arrived struct {

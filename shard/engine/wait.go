@@ -42,13 +42,6 @@ type Waiter struct {
 	Done func(reply []byte)
 }
 
-// waits has the blocked clients of a shard's keys.
-type waits struct {
-	waiting   map[watchKey]*waitQueue
-	positions uint64         // the last position in any queue
-	ready     []keyspace.Key // whose waiters may be served
-}
-
 // waitQueue has the waiters of a key in the order of their positions.
 type waitQueue struct{ waiters []waiting }
 

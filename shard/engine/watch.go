@@ -5,13 +5,6 @@ import "github.com/troupedb/troupe/shard/keyspace"
 // WATCH: a shard keeps an entry for each watched key with the version of its
 // last change. A watcher remembers the version at which it began; EXEC compares.
 
-// watches has the watched keys of a shard.
-type watches struct {
-	watched  map[watchKey]*watchEntry
-	versions uint64 // the last version of any key
-	copies   copies
-}
-
 type watchKey struct {
 	db   uint8
 	name string

@@ -32,16 +32,6 @@ type Aging struct {
 // DefaultAging returns Redis's defaults.
 func DefaultAging() Aging { return Aging{LogFactor: 10, DecayMinutes: 1} }
 
-// access is what clocks are set by.
-type access struct {
-	clock uint32
-	aging Aging
-	// Paused suspends ExpireSome during CLIENT PAUSE. Hiding, which is set for commands that only read then, makes Peek pass over
-	// a key whose time has come and leave it where it is.
-	Paused, Hiding bool
-	uses           uint64 // counted with LFU, as a seed for random numbers
-}
-
 // SetAging sets how clocks count. As in Redis, present clocks are misread at first after a change of LFU.
 func (ks *Keyspace) SetAging(a Aging) { ks.aging = a }
 

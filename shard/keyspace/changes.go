@@ -93,17 +93,6 @@ func (ks *Keyspace) willChange(k *Key, r data.Ref) {
 	ks.tell(Observer.Key, k)
 }
 
-// telling is memory for reports to observers.
-type telling struct {
-	// Tell, if not nil, is told of each new key, and of each that Find looks for in vain (missed) and would count. It is set while
-	// a command runs.
-	Tell   func(k *Key, missed bool)
-	key    Key    // a copy
-	part   []byte // a copy of an element
-	toldOf Object // the large value of the last report, nil: its key may have changed
-	told   Key    // of toldOf
-}
-
 // tell reports a change of a key by the method what. Here and below observers get copies, so that the
 // compiler can leave the arguments on the stack.
 func (ks *Keyspace) tell(what func(Observer, *Key), k *Key) {

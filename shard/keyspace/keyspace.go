@@ -94,7 +94,13 @@ type Keyspace struct {
 	BeforeCount func()
 
 	counters
-	access
+
+	clock uint32
+	aging Aging
+	// Paused suspends ExpireSome during CLIENT PAUSE. Hiding, which is set for commands that only read then, makes Peek pass over
+	// a key whose time has come and leave it where it is.
+	Paused, Hiding bool
+	uses           uint64 // counted with LFU, as a seed for random numbers
 
 	first, count int
 	garbage      []garbage
@@ -105,7 +111,15 @@ type Keyspace struct {
 	journal      *Journal
 	observers    []Observer
 	reported     bool // there is a journal or an observer
-	telling
+
+	// Tell, if not nil, is told of each new key, and of each that Find looks for in vain (missed) and would count. It is set while
+	// a command runs.
+	Tell   func(k *Key, missed bool)
+	key    Key    // a copy
+	part   []byte // a copy of an element
+	toldOf Object // the large value of the last report, nil: its key may have changed
+	told   Key    // of toldOf
+
 	dbs        [Databases]db // PrefetchFields fetches all before, and the first
 	objects    []Object
 	objectFree []uint32

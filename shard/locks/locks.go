@@ -38,10 +38,7 @@ type Table struct {
 	allDirty bool
 
 	// Memory for new claims, so that a saga without contention allocates nothing.
-	spareClaims
-}
 
-type spareClaims struct {
 	spare  *claims // a chain
 	spares int
 }
