@@ -26,7 +26,7 @@ type Cluster struct {
 	had         []catalog.Keys // what the last process had, as far as this node knows
 	before      before
 	store       *store
-	replica     atomic.Pointer[runner.Runner] // nil: there is none yet
+	raftRunner  atomic.Pointer[runner.Runner] // nil: there is none yet
 	transport   *transport.Transport
 	membership  *membership.Membership
 
@@ -135,7 +135,7 @@ func (c *Cluster) resume(ctx context.Context) error {
 	if len(c.folder.log.Groups()) == 0 {
 		return nil
 	}
-	if err := c.startReplica(false); err != nil {
+	if err := c.startRaft(false); err != nil {
 		return err
 	}
 	r := c.raft()
@@ -171,11 +171,11 @@ func alone(st *replica.Status) bool {
 // resumeEvery is how often resume checks how far the log is read.
 const resumeEvery = 5 * time.Millisecond
 
-func (c *Cluster) startReplica(bootstrap bool) error {
+func (c *Cluster) startRaft(bootstrap bool) error {
 	id := c.id.RaftID
 	r, err := runner.Start(runner.Config{
 		Log: c.folder.log, Bootstrap: bootstrap,
-		Replica: replica.Config{
+		Node: replica.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
 			Warn: func(format string, args ...any) { c.o.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
 			Note: func(format string, args ...any) { c.o.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
@@ -187,12 +187,12 @@ func (c *Cluster) startReplica(bootstrap bool) error {
 		return fmt.Errorf("start the catalog: %w", err)
 	}
 	c.store.begin(r.Status())
-	c.replica.Store(r)
+	c.raftRunner.Store(r)
 	return nil
 }
 
 // raft returns the node's replica, nil before there is one.
-func (c *Cluster) raft() *runner.Runner { return c.replica.Load() }
+func (c *Cluster) raft() *runner.Runner { return c.raftRunner.Load() }
 
 // raftAfter returns the node's replica after r has ended: another one if the cluster is being recovered.
 func (c *Cluster) currentRaft(r *runner.Runner) *runner.Runner {

@@ -126,7 +126,7 @@ func (c *Cluster) rebuildCatalog() error {
 		return fmt.Errorf("the catalog does not begin anew (%w): stop this node and start it again", err)
 	}
 	c.store.observe(r.Status())
-	c.replica.Store(r)
+	c.raftRunner.Store(r)
 	c.o.Logger.Warn("the cluster begins anew with the data of this node, as it was told to", "shards", len(data), "of", c.id.Shards)
 	return nil
 }

@@ -38,7 +38,7 @@ func (c *Cluster) become(ctx, background context.Context) error {
 			}
 		}
 		if c.raft() == nil {
-			if err := c.startReplica(found); err != nil {
+			if err := c.startRaft(found); err != nil {
 				return err
 			}
 		}
@@ -59,7 +59,7 @@ func (c *Cluster) become(ctx, background context.Context) error {
 // giveUpLog ends a replica that knows of no cluster. The next one has another raft id.
 func (c *Cluster) giveUpLog() error {
 	c.raft().Stop()
-	c.replica.Store(nil)
+	c.raftRunner.Store(nil)
 	c.store.reset()
 	renewed, err := c.folder.renew(c.id)
 	c.id.RaftID = renewed.RaftID // others read the rest already

@@ -148,19 +148,19 @@ func (p *addressBook) left(id string) bool {
 	return ok && m.Status == membership.Left
 }
 
-func (p *addressBook) note(replica uint64, addr string) {
+func (p *addressBook) note(raftID uint64, addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, known := p.addrs[replica]; p.addrs == nil || !known && len(p.addrs) >= maxAddrs {
+	if _, known := p.addrs[raftID]; p.addrs == nil || !known && len(p.addrs) >= maxAddrs {
 		p.addrs = map[uint64]string{}
 	}
-	p.addrs[replica] = addr
+	p.addrs[raftID] = addr
 }
 
-func (p *addressBook) noted(replica uint64) string {
+func (p *addressBook) noted(raftID uint64) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.addrs[replica]
+	return p.addrs[raftID]
 }
 
 // actorAddr returns the address for control messages to a member. Gossip knows it before the catalog, which may

@@ -179,7 +179,7 @@ func (c *Cluster) refound() error {
 		return fmt.Errorf("the catalog does not go on at this node (%w): stop it and start it again", err)
 	}
 	c.store.observe(r.Status())
-	c.replica.Store(r)
+	c.raftRunner.Store(r)
 	c.o.Logger.Warn("the cluster goes on without the nodes that are missing, as it was told to", "nodes", missing.Nodes,
 		"shards that begin empty", missing.Shards)
 	return nil
@@ -228,7 +228,7 @@ func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
 		}
 	}
 	c.store.follow(id)
-	if err := c.startReplica(false); err != nil {
+	if err := c.startRaft(false); err != nil {
 		return err
 	}
 	c.o.Logger.Info("this node follows the cluster that was recovered")

@@ -173,7 +173,7 @@ func TestFoundingCutShort(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &Cluster{o: o, id: id, folder: h, store: newStore(id.ID)}
-	if err := c.startReplica(true); err != nil {
+	if err := c.startRaft(true); err != nil {
 		t.Fatal(err)
 	}
 	c.raft().Stop()

@@ -227,7 +227,7 @@ func parseType(word []byte) (string, reply.Error) {
 
 func typeOf(c *session.Session) string {
 	switch i := c.Info(); {
-	case i.Link.Is(session.RoleReplica):
+	case i.Link.Is(session.RoleDownstream):
 		return typeSlave
 	case i.Link.Is(session.RoleMaster):
 		return typeMaster
@@ -296,7 +296,7 @@ func flagsOf(i session.ClientInfo, queued int, unix bool) string {
 	for _, f := range []struct {
 		holds bool
 		flag  byte
-	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleReplica), 'S'}, {i.Link.Is(session.RoleMaster), 'M'},
+	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleMaster), 'M'},
 		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
 		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {

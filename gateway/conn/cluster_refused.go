@@ -162,7 +162,7 @@ var clusterMeetRow = command.Row{
 	},
 }
 
-var clusterReplicateRow = command.Row{
+var clusterReplicateSpec = command.Row{
 	Name:       "replicate",
 	Number:     48,
 	Group:      command.GroupCluster,

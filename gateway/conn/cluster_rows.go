@@ -30,8 +30,8 @@ var clusterRow = command.Row{
 		&clusterMeetRow,
 		&clusterMyidRow,
 		&clusterNodesRow,
-		&clusterReplicasRow,
-		&clusterReplicateRow,
+		&clusterReplicasSpec,
+		&clusterReplicateSpec,
 		&clusterResetRow,
 		&clusterSaveconfigRow,
 		&clusterSetConfigEpochRow,
@@ -183,7 +183,7 @@ var clusterNodesRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterReplicasRow = command.Row{
+var clusterReplicasSpec = command.Row{
 	Name:       "replicas",
 	Number:     47,
 	Group:      command.GroupCluster,

@@ -80,7 +80,7 @@ func okOrErr(ok bool) string {
 }
 
 func statsSection(w *report) {
-	_, servers := w.srv.Replicas.Status()
+	_, servers := w.srv.Downstreams.Status()
 	st, rates, synced := &w.srv.Stats, w.srv.Samples.Rates(), copying(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
@@ -116,7 +116,7 @@ func replicationSection(w *report) {
 	d := w.srv.Env.Where.Load()
 	copies := d.InSync(d.Self)
 	last, safe := offsets(w.log)
-	servers, _ := w.srv.Replicas.Status()
+	servers, _ := w.srv.Downstreams.Status()
 	id, last := shownStream(servers, last)
 	roleFields(w)
 	w.field("connected_slaves", len(servers)+len(copies))

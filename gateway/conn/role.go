@@ -79,9 +79,9 @@ func role(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	last, safe := offsets(s.Conn.Log())
-	servers, _ := s.Server.Replicas.Status()
+	servers, _ := s.Server.Downstreams.Status()
 	_, last = shownStream(servers, last)
-	copies := replicas(s)
+	copies := inSyncReplicas(s)
 	r.Out.Array(3)
 	r.Out.BulkString("master")
 	r.Out.Int(last)
@@ -102,7 +102,7 @@ func role(s *session.Session, r *session.LocalCall) {
 
 // shownStream returns the ID and the offset of the first replica's stream: tools compare these with a replica's own. Without Redis
 // servers as replicas the offset is that of the node's log.
-func shownStream(servers []session.ReplicaStatus, log int64) (id string, offset int64) {
+func shownStream(servers []session.DownstreamStatus, log int64) (id string, offset int64) {
 	if len(servers) == 0 {
 		return noReplID, log
 	}
@@ -127,7 +127,7 @@ func roleFields(w *report) {
 }
 
 // replicas returns the members that have a copy of all that this node has.
-func replicas(s *session.Session) []*directory.Member {
+func inSyncReplicas(s *session.Session) []*directory.Member {
 	d := s.Server.Env.Where.Load()
 	return d.InSync(d.Self)
 }
@@ -171,7 +171,7 @@ func wait(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	servers := s.Server.Replicas.Acknowledged()
+	servers := s.Server.Downstreams.Acknowledged()
 	count := func() int64 {
 		d := s.Server.Env.Where.Load()
 		if s.Port.Cluster {

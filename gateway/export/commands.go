@@ -68,7 +68,7 @@ const (
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
 )
 
-func of(s *session.Session) *Exporter { return s.Server.Replicas.(*Exporter) }
+func of(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
 
 // psync is PSYNC and SYNC. The connection gets no replies from then on.
 func psync(s *session.Session, r *session.LocalCall) {
@@ -162,7 +162,7 @@ func configure(link *session.ReplicationLink, option, value []byte) reply.Error 
 
 func (x *Exporter) acknowledge(s *session.Session, text []byte) {
 	x.mu.Lock()
-	r := x.replicas[s.ID]
+	r := x.followers[s.ID]
 	x.mu.Unlock()
 	if offset, ok := num.ParseInt(text); ok && r != nil && r.stream != nil {
 		r.heard.Store(time.Now().UnixMilli())

@@ -22,20 +22,20 @@ type Exporter struct {
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
 
-	mu       sync.Mutex
-	streams  map[string]*stream  // by replication ID
-	replicas map[uint64]*replica // by the IDs of their sessions
-	counts   session.SyncCounts
+	mu        sync.Mutex
+	streams   map[string]*stream   // by replication ID
+	followers map[uint64]*follower // by the IDs of their sessions
+	counts    session.SyncCounts
 }
 
 // New returns the Exporter of a server. Stop must follow.
 func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
 	x := &Exporter{
 		srv: srv, log: log, snapshots: snapshots,
-		streams: map[string]*stream{}, replicas: map[uint64]*replica{},
+		streams: map[string]*stream{}, followers: map[uint64]*follower{},
 	}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
-	srv.Replicas = x
+	srv.Downstreams = x
 	return x
 }
 
@@ -58,11 +58,11 @@ func (x *Exporter) spawn(f func()) (ok bool) {
 }
 
 // attached returns the replicas that follow a stream, the oldest first.
-func (x *Exporter) attached() (all []*replica) {
+func (x *Exporter) attached() (all []*follower) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(x.replicas)) {
-		if r := x.replicas[id]; r.stream != nil {
+	for _, id := range slices.Sorted(maps.Keys(x.followers)) {
+		if r := x.followers[id]; r.stream != nil {
 			all = append(all, r)
 		}
 	}
@@ -70,7 +70,7 @@ func (x *Exporter) attached() (all []*replica) {
 }
 
 // Status implements session.Replicas.
-func (x *Exporter) Status() (all []session.ReplicaStatus, counts session.SyncCounts) {
+func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.SyncCounts) {
 	for _, r := range x.attached() {
 		all = append(all, r.status())
 	}

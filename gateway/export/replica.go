@@ -39,7 +39,7 @@ const (
 var errTimeout = errors.New("the replica was silent for longer than repl-timeout")
 
 // replica is a connection that has said SYNC or PSYNC.
-type replica struct {
+type follower struct {
 	x       *Exporter
 	session *session.Session
 	link    session.ReplicationLink
@@ -52,8 +52,8 @@ type replica struct {
 }
 
 // admit makes a session a replica's. It resumes the stream with this ID at an offset, if that is possible.
-func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64) (r *replica, resumes bool) {
-	r = &replica{x: x, session: s, link: s.LinkCopy(), acks: acks}
+func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64) (r *follower, resumes bool) {
+	r = &follower{x: x, session: s, link: s.LinkCopy(), acks: acks}
 	r.enter(stateWaiting)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -74,19 +74,19 @@ func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64)
 		r.ctx, r.cancel = context.WithCancelCause(r.stream.ctx)
 		r.stream.attach(r)
 	}
-	x.replicas[s.ID] = r
-	r.link.Role, r.link.Closed = session.RoleReplica, func() { r.cancel(errAway) }
+	x.followers[s.ID] = r
+	r.link.Role, r.link.Closed = session.RoleDownstream, func() { r.cancel(errAway) }
 	s.Link = &r.link
 	return r, resumes
 }
 
-func (r *replica) enter(state string) {
+func (r *follower) enter(state string) {
 	r.state.Store(state)
 	r.heard.Store(time.Now().UnixMilli())
 }
 
 // serve sends the replica a snapshot, unless it resumes at an offset, and then its stream. It closes the connection in the end.
-func (r *replica) serve(resumes bool, offset int64) {
+func (r *follower) serve(resumes bool, offset int64) {
 	var err error
 	if !resumes {
 		offset, err = 0, r.sendSnapshot()
@@ -108,11 +108,11 @@ func (r *replica) serve(resumes bool, offset int64) {
 	r.session.Kill()
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
-	delete(r.x.replicas, r.session.ID)
+	delete(r.x.followers, r.session.ID)
 }
 
 // sendSnapshot sends an RDB file. Its length comes first, so it is written to the disk before.
-func (r *replica) sendSnapshot() error {
+func (r *follower) sendSnapshot() error {
 	var file *os.File
 	made := make(chan error)
 	go func() {
@@ -141,7 +141,7 @@ func (r *replica) sendSnapshot() error {
 }
 
 // await keeps the connection alive until there is a result.
-func (r *replica) await(result <-chan error) error {
+func (r *follower) await(result <-chan error) error {
 	for {
 		select {
 		case err := <-result:
@@ -155,7 +155,7 @@ func (r *replica) await(result <-chan error) error {
 }
 
 // writeSnapshot takes a snapshot and writes it to file. If the replica wants the changes after it, it starts the stream.
-func (r *replica) writeSnapshot(file io.Writer) (err error) {
+func (r *follower) writeSnapshot(file io.Writer) (err error) {
 	var snap *snapshot.Snapshot
 	var from *snapshot.Sources
 	switch {
@@ -190,7 +190,7 @@ func (x *Exporter) run(s *stream, from *snapshot.Sources, functions uint64) {
 }
 
 // follow sends the stream from an offset on.
-func (r *replica) follow(offset int64) error {
+func (r *follower) follow(offset int64) error {
 	r.enter(stateOnline)
 	for {
 		b, grown, ok := r.stream.from(offset)
@@ -214,13 +214,13 @@ func (r *replica) follow(offset int64) error {
 }
 
 // silent tells whether nothing has come from the replica for repl-timeout. It sends newlines while it loads its snapshot.
-func (r *replica) silent() bool {
+func (r *follower) silent() bool {
 	last := max(r.session.Info().Seen, r.heard.Load())
 	return time.Since(time.UnixMilli(last)) > r.x.srv.Limits.Load().Timeout
 }
 
 // Write implements io.Writer. It waits while the connection has much unsent.
-func (r *replica) Write(b []byte) (n int, err error) {
+func (r *follower) Write(b []byte) (n int, err error) {
 	c := r.session.Conn
 	for chunk := range slices.Chunk(b, sendChunk) {
 		if err := r.drain(sendChunk); err != nil {
@@ -245,7 +245,7 @@ func (r *replica) Write(b []byte) (n int, err error) {
 }
 
 // drain waits until the connection has at most so many bytes unsent.
-func (r *replica) drain(most int64) error {
+func (r *follower) drain(most int64) error {
 	for began := time.Now(); r.session.Conn.Unsent() > most && r.ctx.Err() == nil; time.Sleep(fullSocket) {
 		if time.Since(began) > r.x.srv.Limits.Load().Timeout && r.silent() {
 			return errTimeout
@@ -254,12 +254,12 @@ func (r *replica) drain(most int64) error {
 	return context.Cause(r.ctx)
 }
 
-func (r *replica) status() session.ReplicaStatus {
+func (r *follower) status() session.DownstreamStatus {
 	host, _, _ := net.SplitHostPort(r.session.Conn.Remote)
 	s := r.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return session.ReplicaStatus{
+	return session.DownstreamStatus{
 		Host: cmp.Or(r.link.Host, host), Port: r.link.Port, State: r.state.Load().(string), ID: s.id,
 		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(r.heard.Load())),
 	}

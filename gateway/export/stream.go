@@ -45,7 +45,7 @@ type stream struct {
 	asked   uint64        // an acknowledgement is wanted for all up to this round
 	ackFor  []roundEnd    // requests for one that are in the stream
 	has     uint64        // the replica has acknowledged all up to this round
-	reader  *replica      // the last one that was attached; nil: it has gone
+	reader  *follower     // the last one that was attached; nil: it has gone
 	left    time.Time     // when it did
 }
 
@@ -149,7 +149,7 @@ func (s *stream) askForAck() (has func() bool) {
 }
 
 // attach makes r the stream's reader, in place of a connection that may not have noticed its end.
-func (s *stream) attach(r *replica) {
+func (s *stream) attach(r *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reader != nil {
@@ -158,7 +158,7 @@ func (s *stream) attach(r *replica) {
 	s.reader = r
 }
 
-func (s *stream) detach(r *replica) {
+func (s *stream) detach(r *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reader == r {

@@ -18,7 +18,7 @@ import (
 
 // Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
 var Commands = []session.Command{
-	{Row: &replicaofRow, Run: replicaof, Here: nothingHere, Waits: true},
+	{Row: &replicaofSpec, Run: replicaof, Here: nothingHere, Waits: true},
 	{Row: &slaveofRow, Run: replicaof, Here: nothingHere, Waits: true},
 	{Row: &ImportRow, Run: troupeImport},
 }
@@ -26,7 +26,7 @@ var Commands = []session.Command{
 // nothingHere is another node's part of REPLICAOF: the catalog tells it all.
 func nothingHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
 
-var replicaofRow = command.Row{
+var replicaofSpec = command.Row{
 	Name:       "replicaof",
 	Number:     597,
 	Group:      command.GroupServer,
@@ -49,7 +49,7 @@ var replicaofRow = command.Row{
 }
 
 var slaveofRow = func() command.Row {
-	r := replicaofRow
+	r := replicaofSpec
 	r.Name, r.Number, r.Since, r.Deprecated, r.ReplacedBy = "slaveof", 598, "1.0.0", "5.0.0", "`REPLICAOF`"
 	return r
 }()

@@ -179,7 +179,7 @@ func resolvesTo(ctx context.Context, addr string, addrs []string) bool {
 }
 
 // oldReplica is a present or former replica of a master of the source during a switch.
-type oldReplica struct {
+type sourceReplica struct {
 	addr     string
 	attached bool     // the master lists it as connected
 	conn     *server  // nil unless the server at addr is known to replicate the master
@@ -188,7 +188,7 @@ type oldReplica struct {
 }
 
 // eachReplica calls f for all replicas of the master concurrently.
-func (m *oldMaster) eachReplica(f func(*oldReplica) error) error {
+func (m *oldMaster) eachReplica(f func(*sourceReplica) error) error {
 	return concurrently(m.replicas, f)
 }
 
@@ -206,9 +206,9 @@ func (m *oldMaster) findReplicas(ctx context.Context) error {
 		return err
 	}
 	for _, addr := range addrs {
-		m.replicas = append(m.replicas, oldReplica{addr: addr, attached: slices.Contains(attached, addr)})
+		m.replicas = append(m.replicas, sourceReplica{addr: addr, attached: slices.Contains(attached, addr)})
 	}
-	return m.eachReplica(func(r *oldReplica) error {
+	return m.eachReplica(func(r *sourceReplica) error {
 		s, err := m.link.origin.dial(ctx, r.addr)
 		if err != nil {
 			return nil // The result of the switch names the replica.
@@ -223,7 +223,7 @@ func (m *oldMaster) findReplicas(ctx context.Context) error {
 
 // checkReplica reports whether s replicates the master, and returns an error if it shows that there was a failover.
 // Neither is the case if s does not answer, or if the replica's address leads to an unrelated server from here.
-func (m *oldMaster) checkReplica(r *oldReplica, s *server) (follows bool, failover error) {
+func (m *oldMaster) checkReplica(r *sourceReplica, s *server) (follows bool, failover error) {
 	info, err := s.info("replication")
 	if err != nil {
 		return false, nil
@@ -245,7 +245,7 @@ func (m *oldMaster) checkReplica(r *oldReplica, s *server) (follows bool, failov
 
 // blockReplicas makes the replicas refuse writes if they are ever promoted, and checks that none has been so far.
 func (m *oldMaster) blockReplicas() error {
-	return m.eachReplica(func(r *oldReplica) error {
+	return m.eachReplica(func(r *sourceReplica) error {
 		if r.conn == nil {
 			return nil
 		}
@@ -260,8 +260,8 @@ func (m *oldMaster) blockReplicas() error {
 }
 
 // reopenReplicas undoes blockReplicas.
-func (m *oldMaster) reopenReplicas() error {
-	return m.eachReplica(func(r *oldReplica) error {
+func (m *oldMaster) unblockReplicas() error {
+	return m.eachReplica(func(r *sourceReplica) error {
 		if r.was == nil {
 			return nil
 		}
@@ -275,7 +275,7 @@ func (m *oldMaster) reopenReplicas() error {
 }
 
 // reopenAll lets the master and its replicas accept writes again.
-func (m *oldMaster) reopenAll() error { return errors.Join(m.reopen(), m.reopenReplicas()) }
+func (m *oldMaster) reopenAll() error { return errors.Join(m.reopen(), m.unblockReplicas()) }
 
 // shutdownAdvice tells the user what could still make the source accept writes after a switch.
 func (all oldMasters) shutdownAdvice() string {

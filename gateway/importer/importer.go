@@ -147,7 +147,7 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 // client describes who asked for it.
 func (im *Importer) follow(u *url.URL, client string) error {
 	d := im.Server.Env.Where.Load()
-	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofRow.Number) }) {
+	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofSpec.Number) }) {
 		return saga.ErrOlder
 	}
 	m := session.Master{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: client}

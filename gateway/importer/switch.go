@@ -37,7 +37,7 @@ type oldMaster struct {
 	was    []string // its values of closing; nil: they cannot be set
 	paused bool
 
-	replicas  []oldReplica
+	replicas  []sourceReplica
 	monitored bool // by Sentinel
 }
 

@@ -57,7 +57,7 @@ func publish(k kind) session.LocalHandler {
 			return
 		}
 		if f := s.Server.Feed; f != nil && f.Wanted() {
-			tellReplicas(f, r)
+			propagateDownstream(f, r)
 		}
 		if r.Tx == nil {
 			n, steps := h.publish(k, name, message, s, h.senderOf(s))
@@ -100,7 +100,7 @@ func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
 const messageFraming = 64
 
 // tellReplicas sends a message to the Redis servers that follow the cluster, for their subscribers.
-func tellReplicas(f *feed.Feed, r *session.LocalCall) {
+func propagateDownstream(f *feed.Feed, r *session.LocalCall) {
 	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), words.Clone(r.Args[1:])
 	if r.Tx == nil {
 		f.Tell(db, name, args...)

@@ -22,9 +22,9 @@ import (
 type Role uint8
 
 const (
-	RoleClient  Role = iota
-	RoleReplica      // it gets the replication stream
-	RoleMaster       // it brings the commands of the master that the cluster follows
+	RoleClient     Role = iota
+	RoleDownstream      // it gets the replication stream
+	RoleMaster          // it brings the commands of the master that the cluster follows
 )
 
 // ReplicationLink is what a connection has to do with replication.
@@ -51,9 +51,9 @@ func (s *Session) LinkCopy() ReplicationLink {
 }
 
 // Replicas are the Redis servers that follow the cluster at this node. Any goroutine may call its methods.
-type Replicas interface {
+type Downstreams interface {
 	// Status returns them, the oldest first.
-	Status() ([]ReplicaStatus, SyncCounts)
+	Status() ([]DownstreamStatus, SyncCounts)
 	// Acknowledged asks them to acknowledge all writes so far. count returns how many have.
 	Acknowledged() (count func() int)
 	// BufferedBytes returns the size of the changes that are kept for them, including those that have disconnected.
@@ -61,7 +61,7 @@ type Replicas interface {
 }
 
 // ReplicaStatus is what INFO shows of a replica.
-type ReplicaStatus struct {
+type DownstreamStatus struct {
 	Host          string
 	Port          int
 	State         string

@@ -44,8 +44,8 @@ func (srv *Server) Overhead() Overhead {
 	if scripts := srv.Env.Scripts; scripts != nil {
 		o.Scripts = int64(scripts.Stats().Bytes + scripts.Functions().Bytes())
 	}
-	if srv.Replicas != nil {
-		o.Downstream = srv.Replicas.BufferedBytes()
+	if srv.Downstreams != nil {
+		o.Downstream = srv.Downstreams.BufferedBytes()
 	}
 	return o
 }

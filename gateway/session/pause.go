@@ -108,7 +108,7 @@ func (in *input) release(s *Session) {
 // holds tells whether the command waits. What is refused is refused at once, and CLIENT UNPAUSE never waits.
 func (p *pause) holds(s *Session, args [][]byte) bool {
 	info, err := s.resolve(args)
-	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleReplica) {
+	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleDownstream) {
 		return false
 	}
 	flags := s.Server.Env.FlagsOf(info, args)

@@ -166,16 +166,16 @@ type Server struct {
 	Started     time.Time
 	Ports       Ports
 
-	Guard    Guard
-	Hub      Hub
-	Config   Config
-	Cluster  Cluster // nil: the node is not in a cluster
-	Shutdown Shutdown
-	Saves    Saves
-	Replicas Replicas
-	Importer Importer
-	Feed     *feed.Feed // takes what replicas are to hear besides changes of keys
-	Copies   Copies     // nil: clients have none
+	Guard       Guard
+	Hub         Hub
+	Config      Config
+	Cluster     Cluster // nil: the node is not in a cluster
+	Shutdown    Shutdown
+	Saves       Saves
+	Downstreams Downstreams
+	Importer    Importer
+	Feed        *feed.Feed // takes what replicas are to hear besides changes of keys
+	Copies      Copies     // nil: clients have none
 
 	// RunID is the node's own, 40 hexadecimal digits, new at each start.
 	RunID string

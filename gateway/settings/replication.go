@@ -23,7 +23,7 @@ func (s *Store) replication() session.Replication {
 		return time.Duration(min(s.number(name), math.MaxInt32)) * time.Second
 	}
 	return session.Replication{
-		MinReplicas: s.replicas(), Master: s.master(), MasterUser: s.text("masteruser"), MasterAuth: s.text("masterauth"),
+		MinReplicas: s.minReplicas(), Master: s.master(), MasterUser: s.text("masteruser"), MasterAuth: s.text("masterauth"),
 		Ping: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"), Linger: seconds("repl-backlog-ttl"),
 		ReadOnly: s.on("replica-read-only"), ServeStale: s.on("replica-serve-stale-data"),
 	}

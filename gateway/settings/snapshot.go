@@ -57,7 +57,7 @@ func (s *Store) limits() *session.Limits {
 
 // replicas returns how many copies each key must have so that it may be written. A copy that lags is none, so
 // min-replicas-max-lag only switches that off.
-func (s *Store) replicas() int {
+func (s *Store) minReplicas() int {
 	if s.number("min-replicas-max-lag") == 0 {
 		return 0
 	}

@@ -108,7 +108,7 @@ type Change struct {
 
 // ProposeConf proposes to change the configuration; several changes take effect
 // together. The ticket's outcome comes when the change is complete.
-func (r *Replica) ProposeConf(changes ...Change) (ticket uint64, err error) {
+func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	switch {
 	case !r.leads():
 		return 0, &NotLeaderError{r.lead}
@@ -140,7 +140,7 @@ func (r *Replica) ProposeConf(changes ...Change) (ticket uint64, err error) {
 }
 
 // single checks a change against the configuration, and returns it as raft has it.
-func (r *Replica) single(c Change) (*pb.ConfChangeSingle, error) {
+func (r *Node) single(c Change) (*pb.ConfChangeSingle, error) {
 	voter, learner := slices.Contains(r.conf.Voters, c.ID), slices.Contains(r.conf.Learners, c.ID)
 	var kind pb.ConfChangeType
 	fits := true
@@ -167,7 +167,7 @@ func (r *Replica) single(c Change) (*pb.ConfChangeSingle, error) {
 	return &pb.ConfChangeSingle{Type: kind.Enum(), NodeId: &c.ID}, nil
 }
 
-func (r *Replica) upToDate(id uint64) bool {
+func (r *Node) upToDate(id uint64) bool {
 	for _, p := range r.peers() {
 		if p.ID == id {
 			// Match is 0 until it has answered; all are taken for active at first.

@@ -21,7 +21,7 @@ type election struct {
 	limit  int
 }
 
-func (r *Replica) resetElection() {
+func (r *Node) resetElection() {
 	e, n := &r.election, r.cfg.ElectionTicks
 	e.ticks, e.limit = 0, n+int(e.random.next()%uint64(n))
 }
@@ -33,7 +33,7 @@ type sending struct {
 }
 
 // Tick tells the replica that time passes.
-func (r *Replica) Tick() {
+func (r *Node) Tick() {
 	if r.leads() {
 		r.node.Tick()
 		r.tickSnapshots()
@@ -47,7 +47,7 @@ func (r *Replica) Tick() {
 	r.tickReads()
 }
 
-func (r *Replica) tickElection() {
+func (r *Node) tickElection() {
 	e := &r.election
 	e.ticks++
 	if !r.conf.Votes(r.cfg.ID) || e.ticks < e.limit && !r.conf.alone(r.cfg.ID) {
@@ -59,7 +59,7 @@ func (r *Replica) tickElection() {
 
 // tickSnapshots gives up snapshots that were not answered: they may be lost, and
 // raft would wait for ever.
-func (r *Replica) tickSnapshots() {
+func (r *Node) tickSnapshots() {
 	for i := 0; i < len(r.sending); i++ {
 		s := &r.sending[i]
 		if s.ticks++; s.ticks >= 2*r.cfg.ElectionTicks {
@@ -70,7 +70,7 @@ func (r *Replica) tickSnapshots() {
 	}
 }
 
-func (r *Replica) noteSending(to uint64) {
+func (r *Node) noteSending(to uint64) {
 	for i := range r.sending {
 		if r.sending[i].to == to {
 			r.sending[i].ticks = 0
@@ -81,11 +81,11 @@ func (r *Replica) noteSending(to uint64) {
 }
 
 // ReportUnreachable tells that a message to a replica was not delivered.
-func (r *Replica) ReportUnreachable(id uint64) { r.node.ReportUnreachable(id) }
+func (r *Node) ReportUnreachable(id uint64) { r.node.ReportUnreachable(id) }
 
 // ReportSnapshot tells whether the last snapshot to a replica was delivered. Who
 // cannot tell need not: the follower's answer tells, or none comes in time.
-func (r *Replica) ReportSnapshot(id uint64, delivered bool) {
+func (r *Node) ReportSnapshot(id uint64, delivered bool) {
 	status := raft.SnapshotFinish
 	if !delivered {
 		status = raft.SnapshotFailure

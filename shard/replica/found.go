@@ -33,7 +33,7 @@ func Found(id, index, term uint64, initial []byte) (wal.State, wal.Update, error
 // Salvage applies the entries of the log that are not known to be committed, as a quorum that is gone may have
 // committed them. It returns an index and a term above all that this replica knows. The replica must not be
 // used afterwards.
-func (r *Replica) Salvage() (index, term uint64, err error) {
+func (r *Node) Salvage() (index, term uint64, err error) {
 	last, err := r.store.LastIndex()
 	if err != nil {
 		return 0, 0, fmt.Errorf("replica: %w", err)

@@ -34,12 +34,12 @@ type Done struct {
 }
 
 // HasReady tells whether there is something to be done.
-func (r *Replica) HasReady() bool {
+func (r *Node) HasReady() bool {
 	return r.due != nil || len(r.outcomes) > 0 || r.changed || r.node.HasReady()
 }
 
 // Ready returns what is to be done.
-func (r *Replica) Ready() Ready {
+func (r *Node) Ready() Ready {
 	if r.ready != nil {
 		panic("replica: Ready without Advance")
 	}
@@ -77,7 +77,7 @@ func promises(t pb.MessageType) bool {
 }
 
 // save is what must be saved: of raft, and the snapshot that was made here.
-func (r *Replica) save(rd *raft.Ready) wal.Update {
+func (r *Node) save(rd *raft.Ready) wal.Update {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
 		u.HardState = wal.HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
@@ -102,7 +102,7 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 
 // Advance goes on after the last Ready is done with: it applies what is committed,
 // and makes a snapshot if it is time. After an error the replica is of no use.
-func (r *Replica) Advance() (Done, error) {
+func (r *Node) Advance() (Done, error) {
 	rd := r.ready
 	r.ready = nil
 	if err := r.stored(rd); err != nil {
@@ -128,7 +128,7 @@ func (r *Replica) Advance() (Done, error) {
 }
 
 // stored takes over what is saved now.
-func (r *Replica) stored(rd *raft.Ready) error {
+func (r *Node) stored(rd *raft.Ready) error {
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
 		if err := r.cfg.Machine.Restore(s.GetData()); err != nil {
@@ -151,12 +151,12 @@ func (r *Replica) stored(rd *raft.Ready) error {
 	return r.store.SetHardState(rd.HardState)
 }
 
-func (r *Replica) setConf(c *pb.ConfState) {
+func (r *Node) setConf(c *pb.ConfState) {
 	r.confState, r.conf, r.changed = pb.EnsureConfState(c), confOf(c), true
 }
 
 // apply carries out one committed entry.
-func (r *Replica) apply(e *pb.Entry) error {
+func (r *Node) apply(e *pb.Entry) error {
 	data := e.GetData()
 	r.bytesSince += uint64(len(data))
 	if e.GetType() == pb.EntryNormal {
@@ -182,7 +182,7 @@ func (r *Replica) apply(e *pb.Entry) error {
 }
 
 // freshSnapshot is what raft sends to a follower that lags too far.
-func (r *Replica) freshSnapshot() (*pb.Snapshot, error) {
+func (r *Node) freshSnapshot() (*pb.Snapshot, error) {
 	data := r.cfg.Machine.Snapshot()
 	if len(data) > MaxSnapshot {
 		r.cfg.Warn("replica: a snapshot of %d bytes cannot be sent", len(data))
@@ -194,7 +194,7 @@ func (r *Replica) freshSnapshot() (*pb.Snapshot, error) {
 
 // compact makes a snapshot of the machine, to be saved with the next Ready, and
 // shortens the log.
-func (r *Replica) compact() error {
+func (r *Node) compact() error {
 	if r.applied-r.triedAt < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.triedAt) {
 		return nil
 	}

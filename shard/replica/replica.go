@@ -108,7 +108,7 @@ func setDefault[T int | uint64](v *T, d T) {
 }
 
 // Replica is one replica of a group. It is not safe for concurrent use.
-type Replica struct {
+type Node struct {
 	cfg   Config
 	node  *raft.RawNode
 	store *storage
@@ -142,9 +142,9 @@ type Replica struct {
 }
 
 // New returns the replica that continues from cfg.State.
-func New(cfg Config) (*Replica, error) {
+func New(cfg Config) (*Node, error) {
 	cfg.fill()
-	r := &Replica{cfg: cfg}
+	r := &Node{cfg: cfg}
 	state := &cfg.State
 	r.cfg.State = wal.State{}
 	r.confState = &pb.ConfState{}
@@ -184,7 +184,7 @@ func New(cfg Config) (*Replica, error) {
 }
 
 // observe notices changes of term, leader and role.
-func (r *Replica) observe() {
+func (r *Node) observe() {
 	s := r.node.BasicStatus()
 	if s.GetTerm() != r.term || s.RaftState != r.role || r.election.limit == 0 {
 		r.resetElection()
@@ -198,11 +198,11 @@ func (r *Replica) observe() {
 }
 
 // leads tells whether this replica is the leader, as far as it knows.
-func (r *Replica) leads() bool { return r.role == raft.StateLeader }
+func (r *Node) leads() bool { return r.role == raft.StateLeader }
 
 // settled tells whether it is a leader that has applied an entry of its own term:
 // then it has applied all that was agreed on before.
-func (r *Replica) settled() bool { return r.leads() && r.appliedTerm == r.term }
+func (r *Node) settled() bool { return r.leads() && r.appliedTerm == r.term }
 
 // Status of a replica.
 type Status struct {
@@ -231,7 +231,7 @@ type Peer struct {
 }
 
 // Status returns it. Slices are not changed afterwards.
-func (r *Replica) Status() Status {
+func (r *Node) Status() Status {
 	b := r.node.BasicStatus()
 	first, _ := r.store.FirstIndex()
 	last, _ := r.store.LastIndex()
@@ -244,7 +244,7 @@ func (r *Replica) Status() Status {
 }
 
 // peers lists the others, in order; raft visits them in the order of ids.
-func (r *Replica) peers() []Peer {
+func (r *Node) peers() []Peer {
 	if !r.leads() {
 		return nil
 	}

@@ -22,13 +22,13 @@ type change struct {
 	applied bool // but the configuration may still be joint
 }
 
-func (r *Replica) finish(ticket uint64, err error) {
+func (r *Node) finish(ticket uint64, err error) {
 	r.outcomes = append(r.outcomes, Outcome{ticket, err})
 }
 
 // Propose proposes an entry, at the leader. The ticket's outcome comes with a later
 // Advance; it may not come at all while there is no leader.
-func (r *Replica) Propose(data []byte) (ticket uint64, err error) {
+func (r *Node) Propose(data []byte) (ticket uint64, err error) {
 	switch {
 	case !r.leads():
 		return 0, &NotLeaderError{r.lead}
@@ -51,7 +51,7 @@ func (r *Replica) Propose(data []byte) (ticket uint64, err error) {
 // term appends entries of that term, and it appends those with data in the order of
 // its proposals: the first one of the term that waits is it. Terms never fall in a
 // log, so what waits of an earlier term is lost.
-func (r *Replica) settleProposals(term uint64, data bool) {
+func (r *Node) settleProposals(term uint64, data bool) {
 	for len(r.waiting) > 0 && r.waiting[0].term < term {
 		r.finish(r.waiting[0].ticket, ErrDropped)
 		r.waiting = r.waiting[1:]
@@ -65,7 +65,7 @@ func (r *Replica) settleProposals(term uint64, data bool) {
 // settleChange ends the change of the configuration that waits: with the entry of
 // its term that changes it, or, if that makes it joint, with the one that leaves
 // it again, by whichever leader.
-func (r *Replica) settleChange(term uint64, changes bool) {
+func (r *Node) settleChange(term uint64, changes bool) {
 	c := r.change
 	if c == nil {
 		return
@@ -84,7 +84,7 @@ func (r *Replica) settleChange(term uint64, changes bool) {
 
 // loseProposals is for a snapshot that takes the place of entries: whether
 // proposals were among them cannot be told.
-func (r *Replica) loseProposals() {
+func (r *Node) loseProposals() {
 	for _, p := range r.waiting {
 		r.finish(p.ticket, ErrUnknown)
 	}
@@ -96,7 +96,7 @@ func (r *Replica) loseProposals() {
 }
 
 // TransferLeader asks another voter to take over; whether it does shows in Status.
-func (r *Replica) TransferLeader(to uint64) error {
+func (r *Node) TransferLeader(to uint64) error {
 	switch {
 	case !r.leads():
 		return &NotLeaderError{r.lead}
@@ -127,7 +127,7 @@ type confirmed struct {
 // ReadIndex asks for the right to read. When the outcome comes, the machine has
 // applied all that was agreed on before the call, by anybody. It works on followers
 // and learners too, and it waits while there is no leader.
-func (r *Replica) ReadIndex() (ticket uint64, err error) {
+func (r *Node) ReadIndex() (ticket uint64, err error) {
 	q := &r.reads
 	n := len(q.waiting) + len(q.asked)
 	for i := range q.confirmed {
@@ -145,7 +145,7 @@ func (r *Replica) ReadIndex() (ticket uint64, err error) {
 // ask asks the leader, if there is somebody who waits and no question is open. A
 // leader itself must first be settled: a lone voter's raft would answer at once
 // with a commit that may be older than what it acknowledged in an earlier life.
-func (r *Replica) ask() {
+func (r *Node) ask() {
 	q := &r.reads
 	if len(q.waiting) == 0 || len(q.asked) > 0 || r.lead == 0 || r.leads() && !r.settled() {
 		return
@@ -162,7 +162,7 @@ func (q *reads) askAgain() {
 	}
 }
 
-func (r *Replica) tickReads() {
+func (r *Node) tickReads() {
 	if r.reads.ticks++; r.reads.ticks >= r.cfg.ElectionTicks {
 		r.reads.askAgain()
 	}
@@ -170,7 +170,7 @@ func (r *Replica) tickReads() {
 }
 
 // answer takes in the answer to a question.
-func (r *Replica) answer(name []byte, index uint64) {
+func (r *Node) answer(name []byte, index uint64) {
 	q := &r.reads
 	if len(q.asked) > 0 && len(name) == 8 && binary.LittleEndian.Uint64(name) == q.name {
 		q.confirmed = append(q.confirmed, confirmed{index, q.asked})
@@ -179,7 +179,7 @@ func (r *Replica) answer(name []byte, index uint64) {
 }
 
 // settleReads ends the reads whose index is applied.
-func (r *Replica) settleReads() {
+func (r *Node) settleReads() {
 	q := &r.reads
 	q.confirmed = slices.DeleteFunc(q.confirmed, func(c confirmed) bool {
 		if c.index > r.applied {

@@ -18,7 +18,7 @@ func bad(format string, args ...any) error {
 
 // Step takes in a message of another replica. An error means that it was refused,
 // and that nothing has changed. The bytes are not kept.
-func (r *Replica) Step(msg []byte) error {
+func (r *Node) Step(msg []byte) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("%w: message of %d bytes", ErrTooLarge, len(msg))
 	}
@@ -50,7 +50,7 @@ func (r *Replica) Step(msg []byte) error {
 }
 
 // admit refuses what raft does not expect to be sent and would answer with a panic.
-func (r *Replica) admit(m *pb.Message) error {
+func (r *Node) admit(m *pb.Message) error {
 	from := m.GetFrom()
 	if m.GetTo() != r.cfg.ID || from == r.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
 		return bad("from %d to %d, here is %d", from, m.GetTo(), r.cfg.ID)

@@ -53,7 +53,7 @@ type node struct {
 	id      uint64
 	fs      *disk.Memory
 	log     *wal.Log
-	r       *Replica // nil: down
+	r       *Node // nil: down
 	m       *machine
 	paused  bool
 	pending map[uint64]pending // by ticket

@@ -32,7 +32,7 @@ type Config struct {
 	Group uint64
 	Log   *wal.Log
 	// Replica is the replica's, without State, which comes from the log.
-	Replica replica.Config
+	Node replica.Config
 	// Bootstrap makes this the first replica of a new group, if the log has nothing
 	// of the group.
 	Bootstrap bool
@@ -47,7 +47,7 @@ type Config struct {
 // Runner runs one replica. Its methods may be called from any goroutine.
 type Runner struct {
 	cfg    Config
-	r      *replica.Replica
+	r      *replica.Node
 	inbox  chan event
 	stop   chan struct{}
 	done   chan struct{}
@@ -63,7 +63,7 @@ type Runner struct {
 // event is a message, or a request.
 type event struct {
 	msg []byte
-	do  func(*replica.Replica) (ticket uint64, err error)
+	do  func(*replica.Node) (ticket uint64, err error)
 	// end is told the outcome: do's error, or that of its ticket. nil: nobody waits.
 	end chan<- error
 }
@@ -79,7 +79,7 @@ func Start(cfg Config) (*Runner, error) {
 	}
 	if cfg.Bootstrap && state.Empty() {
 		var first wal.Update
-		if state, first, err = replica.Bootstrap(cfg.Replica.ID, cfg.Replica.Machine.Snapshot()); err == nil {
+		if state, first, err = replica.Bootstrap(cfg.Node.ID, cfg.Node.Machine.Snapshot()); err == nil {
 			err = cfg.Log.Save(cfg.Group, first)
 		}
 		if err != nil {
@@ -90,12 +90,12 @@ func Start(cfg Config) (*Runner, error) {
 }
 
 func start(cfg Config, state wal.State) (*Runner, error) {
-	cfg.Replica.State = state
-	r, err := replica.New(cfg.Replica)
+	cfg.Node.State = state
+	r, err := replica.New(cfg.Node)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Replica.State = wal.State{}
+	cfg.Node.State = wal.State{}
 	n := &Runner{
 		cfg: cfg, r: r, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
 		waits: map[uint64]chan<- error{},
@@ -122,14 +122,14 @@ func (n *Runner) Refound(change func() (applied uint64, err error)) (*Runner, er
 	if err != nil {
 		return nil, err
 	}
-	state, first, err := replica.Found(n.cfg.Replica.ID, max(index, applied+1), term, n.cfg.Replica.Machine.Snapshot())
+	state, first, err := replica.Found(n.cfg.Node.ID, max(index, applied+1), term, n.cfg.Node.Machine.Snapshot())
 	if err == nil {
 		err = n.cfg.Log.Save(n.cfg.Group, first)
 	}
 	if err != nil {
 		return nil, err
 	}
-	n.cfg.Replica.Seed++ // of another life
+	n.cfg.Node.Seed++ // of another life
 	return start(n.cfg, state)
 }
 
@@ -150,38 +150,38 @@ func (n *Runner) Step(msg []byte) {
 // replica.ErrUnknown, with the context's error if that ended first, when nobody can
 // tell.
 func (n *Runner) Propose(ctx context.Context, data []byte) error {
-	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Replica) (uint64, error) { return r.Propose(data) })
+	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.Propose(data) })
 }
 
 // ReadIndex returns when the machine has applied all that was agreed on before the
 // call. It may be called at any replica.
 func (n *Runner) ReadIndex(ctx context.Context) error {
-	return n.ask(ctx, nil, func(r *replica.Replica) (uint64, error) { return r.ReadIndex() })
+	return n.ask(ctx, nil, func(r *replica.Node) (uint64, error) { return r.ReadIndex() })
 }
 
 // ChangeConf changes the configuration, at the leader, and returns when the change
 // is complete. Errors are Propose's, replica.ErrChanging, ErrChange and ErrBehind.
 func (n *Runner) ChangeConf(ctx context.Context, changes ...replica.Change) error {
-	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Replica) (uint64, error) { return r.ProposeConf(changes...) })
+	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.ProposeConf(changes...) })
 }
 
 // TransferLeader asks another voter to take over, at the leader; Status tells
 // whether it has.
 func (n *Runner) TransferLeader(ctx context.Context, to uint64) error {
-	return n.ask(ctx, nil, func(r *replica.Replica) (uint64, error) { return 0, r.TransferLeader(to) })
+	return n.ask(ctx, nil, func(r *replica.Node) (uint64, error) { return 0, r.TransferLeader(to) })
 }
 
 // ReportUnreachable tells that a message to the replica could not be delivered.
 func (n *Runner) ReportUnreachable(id uint64) {
 	select {
-	case n.inbox <- event{do: func(r *replica.Replica) (uint64, error) { r.ReportUnreachable(id); return 0, nil }}:
+	case n.inbox <- event{do: func(r *replica.Node) (uint64, error) { r.ReportUnreachable(id); return 0, nil }}:
 	default:
 	}
 }
 
 // ask has the runner do something and waits for its outcome. late is what it means
 // that the context ends, or the runner, after it was asked.
-func (n *Runner) ask(ctx context.Context, late error, do func(*replica.Replica) (uint64, error)) error {
+func (n *Runner) ask(ctx context.Context, late error, do func(*replica.Node) (uint64, error)) error {
 	end := make(chan error, 1)
 	select {
 	case n.inbox <- event{do: do, end: end}:
@@ -267,8 +267,8 @@ func (n *Runner) take(e event) {
 	if e.do == nil {
 		if err := n.r.Step(e.msg); err != nil {
 			// Told at the first, second, fourth, eighth …: a flood is not told as one.
-			if c := n.refused.Add(1); c&(c-1) == 0 && n.cfg.Replica.Warn != nil {
-				n.cfg.Replica.Warn("%v (refused so far: %d)", err, c)
+			if c := n.refused.Add(1); c&(c-1) == 0 && n.cfg.Node.Warn != nil {
+				n.cfg.Node.Warn("%v (refused so far: %d)", err, c)
 			}
 		}
 		return

@@ -98,8 +98,8 @@ func (c *cluster) start(id uint64, fs *disk.Memory, bootstrap bool) *member {
 	m := &member{fs: fs, log: log, machine: &list{}, leaders: make(chan uint64, 1000)}
 	m.Runner, err = Start(Config{
 		Log: log, Bootstrap: bootstrap, Tick: 15 * time.Millisecond,
-		Replica: replica.Config{ID: id, Machine: m.machine, Seed: id<<32 + c.lives, SnapshotEvery: 40, KeepEntries: 10},
-		Send:    func(to uint64, msg []byte) { c.send(id, to, msg) },
+		Node: replica.Config{ID: id, Machine: m.machine, Seed: id<<32 + c.lives, SnapshotEvery: 40, KeepEntries: 10},
+		Send: func(to uint64, msg []byte) { c.send(id, to, msg) },
 		Observe: func(s replica.Status) {
 			select {
 			case m.leaders <- s.Leader:
