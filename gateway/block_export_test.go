@@ -3,7 +3,7 @@ package gateway
 import "github.com/troupedb/troupe/gateway/netloop"
 
 // BlockReplication blocks the event loop that receives other nodes' logs, until resume is called.
-func (g *Gateway) BlockReplication() (resume func()) { return block(g.storage.partners.Loops()[0]) }
+func (g *Gateway) BlockReplication() (resume func()) { return block(g.storage.replication.Loops()[0]) }
 
 // BlockLastLoop blocks one of the event loops that serve clients, until resume is called.
 func (g *Gateway) BlockLastLoop() (resume func()) {

@@ -108,7 +108,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
-	next := placement.Partners(d.Members, d.Self, 1)[0]
+	next := placement.Replicas(d.Members, d.Self, 1)[0]
 	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Where.Load().Self == next })].Node.Env.Memory
 	key := func(of directory.Number, i int) string {
 		for tag := 0; ; tag++ {

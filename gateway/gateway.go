@@ -257,7 +257,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	}
 	if cfg.Cluster != nil {
 		o.TakeOver = func(of directory.Process) *coordinator.Remains { return g.promoteOnFailover(of) }
-		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.partners.Keep(shard, epoch, ks) }
+		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
 		o.HandedOver = func(of directory.Process, shards []int) map[int]replay.Shard {
 			return g.promoteOnSwitchover(of, shards)
 		}
@@ -408,7 +408,7 @@ func (g *Gateway) beat(at time.Time, n int) {
 	g.Server.Sample(now)
 	g.Node.Env.Memory.Keep(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
 	g.Server.WatchScripts(now)
-	if p := g.storage.partners; p != nil {
+	if p := g.storage.replication; p != nil {
 		if !g.Server.Fenced() {
 			p.Expire()
 		}
@@ -460,8 +460,8 @@ func (g *Gateway) end() {
 		g.streams.Wait()
 	}
 	g.keeper.stop()
-	if g.storage.partners != nil { // nothing leaves the node any more
-		g.storage.partners.Stop()
+	if g.storage.replication != nil { // nothing leaves the node any more
+		g.storage.replication.Stop()
 	}
 	if g.member != nil {
 		g.member.Stop()

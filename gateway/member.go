@@ -274,7 +274,7 @@ func (m *member) moves() (all []cluster.Move) {
 			Shard: v.Shard, ID: v.ID, Phase: v.Phase, Age: now - v.Started, Keys: v.KeysSent, Bytes: v.Bytes, KeysLeft: v.KeysLeft,
 		})
 	}
-	return append(all, m.g.storage.partners.Fills()...)
+	return append(all, m.g.storage.replication.Fills()...)
 }
 
 // Status implements session.Cluster. What members say of themselves the catalog's

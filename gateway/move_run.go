@@ -102,7 +102,7 @@ func (v *mover) learn(k known) {
 	switch k.self {
 	case k.Owner:
 		v.begin(k.Assignment)
-		if p := v.g.storage.partners; p != nil && p.Exchange(v.ctx, v.shard, k.To) {
+		if p := v.g.storage.replication; p != nil && p.Exchange(v.ctx, v.shard, k.To) {
 			return // the newer directory is known already
 		}
 		v.source = migrate.NewSource(v.shard, k.Assignment, v.now())

@@ -22,7 +22,7 @@ import (
 
 // takeOver is coordinator.Options.TakeOver.
 func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
-	found, err := g.storage.partners.Take(of)
+	found, err := g.storage.replication.Take(of)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
 	}
@@ -53,7 +53,7 @@ func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
 
 // handedOver is coordinator.Options.HandedOver.
 func (g *Gateway) promoteOnSwitchover(of directory.Process, shards []int) map[int]replay.Shard {
-	found, err := g.storage.partners.Hand(of, shards)
+	found, err := g.storage.replication.Hand(of, shards)
 	if err != nil {
 		g.log.Error("another node has handed shards over, and this one's copy of them is of no use: they stay closed", "error", err)
 	}
@@ -71,8 +71,8 @@ func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []direc
 
 // Copying implements session.Copying.
 func (m *member) Copying() session.CopyStats {
-	st := m.g.storage.partners.Stats()
-	for _, f := range m.g.storage.partners.Fills() {
+	st := m.g.storage.replication.Stats()
+	for _, f := range m.g.storage.replication.Fills() {
 		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
 	}
 	st.Marked = len(cluster.Marks{Of: m.Cluster}.Last().Positions) > 0
@@ -81,13 +81,13 @@ func (m *member) Copying() session.CopyStats {
 
 // Peek implements session.Copying.
 func (m *member) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
-	return m.g.storage.partners.Peek(shard, f)
+	return m.g.storage.replication.Peek(shard, f)
 }
 
 // startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
 func (g *Gateway) startReplication(cfg *Config) {
 	disk := g.storage.power.join(g)
-	g.storage.partners = partner.New(partner.Options{
+	g.storage.replication = partner.New(partner.Options{
 		Disk:    disk,
 		Catalog: g.member, Log: g.storage.log, Where: g.Node.Env.Where, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
@@ -125,5 +125,5 @@ func (g *Gateway) startReplication(cfg *Config) {
 			return true
 		},
 	})
-	g.Node.Env.Memory.SetReplicaCollector(g.storage.partners.FreeDeleted)
+	g.Node.Env.Memory.SetReplicaCollector(g.storage.replication.FreeDeleted)
 }

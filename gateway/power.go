@@ -76,7 +76,7 @@ func (p *power) recall() {
 	d := p.g.Node.Env.Where.Load()
 	for i, a := range d.Assignments {
 		if was, ok := p.s.found.Parted[i]; ok && a.Lender == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
-			p.s.partners.Keep(i, was.Epoch, was.KS)
+			p.s.replication.Keep(i, was.Epoch, was.KS)
 			delete(p.s.found.Parted, i)
 		}
 	}
@@ -150,7 +150,7 @@ func (p *power) Keep(ctx context.Context, m *catalog.Mark) (copies bool, err err
 	if err := p.s.sync(); err != nil {
 		return false, err
 	}
-	return p.s.partners.Sync(ctx, m)
+	return p.s.replication.Sync(ctx, m)
 }
 
 // flush is marks.Flusher.Flush.

@@ -27,7 +27,7 @@ const (
 // rest hands over the node's shards, says goodbye to its clients, and returns errRests; cluster.ErrKept, if no other node stays. After
 // another error the node is as before, but for shards that it has lent.
 func (s *shutdown) rest(ctx context.Context, m *member) error {
-	p := s.g.storage.partners
+	p := s.g.storage.replication
 	if d := m.Directory(); s.g.storage.dir == "" || d.Copies < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}

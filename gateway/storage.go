@@ -38,8 +38,8 @@ type storage struct {
 	settings atomic.Pointer[settings.LogSettings]
 	end      func() // of what else reads the log, may be nil
 	// partners have copies of the shards, and this node has copies of theirs; nil: it is in no cluster.
-	partners *partner.Partners
-	links    links
+	replication *partner.Partners
+	links       links
 
 	ctx       context.Context
 	rewriting atomic.Bool // of all shards; or they will be at once

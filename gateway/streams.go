@@ -31,7 +31,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 		},
 		Recovered: g.Server.Recovered, Fenced: g.Server.Fenced,
 		Log: func(from *directory.Member, c net.Conn) {
-			if p := g.storage.partners; p != nil {
+			if p := g.storage.replication; p != nil {
 				p.Accept(from, c)
 			} else {
 				c.Close()
@@ -55,7 +55,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 // Follow makes the node follow a newer directory. Calls must not overlap.
 func (g *Gateway) Follow(d *directory.Directory) {
 	before := g.Node.Env.Where.Load()
-	if p, was, is := g.storage.partners, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.Process != was.Process) {
+	if p, was, is := g.storage.replication, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.Process != was.Process) {
 		p.CloseLinks()
 	}
 	if g.Node.Follow(d) {
@@ -66,7 +66,7 @@ func (g *Gateway) Follow(d *directory.Directory) {
 		g.movers.follow(d)
 		g.Server.Relocated(before, d)
 		g.sagas.Stir()
-		if p := g.storage.partners; p != nil {
+		if p := g.storage.replication; p != nil {
 			p.Follow(d)
 		}
 	}

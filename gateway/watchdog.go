@@ -58,8 +58,8 @@ func (w *watchdog) probeAll() {
 	for i, post := range netloop.Loops(w.g.driver) {
 		w.probe("event loop "+strconv.Itoa(i), post)
 	}
-	if partners := w.g.storage.partners; partners != nil {
-		for _, post := range partners.Loops() {
+	if replicator := w.g.storage.replication; replicator != nil {
+		for _, post := range replicator.Loops() {
 			w.probe("the replication event loop", post)
 		}
 	}

@@ -173,7 +173,7 @@ func (a *arbiter) tick() {
 		}
 	}
 	if a.w.o.Copies {
-		a.partner()
+		a.assignReplicas()
 	}
 }
 

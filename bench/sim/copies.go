@@ -22,7 +22,7 @@ type copied struct {
 	image    *disk.Memory // its log as its partner has it, nil: the process writes that still
 	deposed  bool         // another node has taken it over, so that nothing of it counts any more
 	taken    map[directory.Process]*coordinator.Remains
-	partners []*partner            // in a whole world, as are these:
+	partners []*replicaSender      // in a whole world, as are these:
 	replicas map[*process]*replica // of the logs of others
 	cut      *uint64               // where its log ends for good, nil: nobody has taken that over
 	late     []lateCommit
@@ -46,7 +46,7 @@ func (p *process) supersede() {
 }
 
 // partner gives each member that is up a partner that is.
-func (a *arbiter) partner() {
+func (a *arbiter) assignReplicas() {
 	changed := false
 	for i := range a.d.Members {
 		m, next := &a.d.Members[i], directory.Copy{}

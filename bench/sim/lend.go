@@ -35,7 +35,7 @@ type lending struct {
 
 // gift is an exchange of roles, at the process that gives.
 type gift struct {
-	to     *partner
+	to     *replicaSender
 	shards []directory.Kept
 	lent   bool
 	step   int
@@ -80,7 +80,7 @@ func (p *process) tickGracefulRestart() {
 		}
 	case c.leader.p == p && w.o.Nodes > 2:
 	case len(own) > 0:
-		if i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.inSync && d.Member(o.at.Member).Takes() }); i >= 0 {
+		if i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.inSync && d.Member(o.at.Member).Takes() }); i >= 0 {
 			p.partners[i].startSwitchover(own, true)
 		}
 	case p.mayStop() && w.calm:
@@ -92,7 +92,7 @@ func (p *process) tickGracefulRestart() {
 
 // spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
 func (p *process) mayStop() bool {
-	return p.w.arbiter.d.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *partner) bool {
+	return p.w.arbiter.d.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
 		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
 	})
 }
@@ -112,19 +112,19 @@ func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 	d := p.env.Where.Load()
 	for _, m := range d.Members {
 		at, to := directory.Copy{Member: m.Number, Process: m.Process}, p.stream(m.Number)
-		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
+		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		switch guest := m.State == directory.Up && len(lentBy(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.partners[i].guest && !guest:
 			p.partners[i].end()
 		case i < 0 && guest && to != nil && to.to.incarnation == m.Incarnation:
-			o := newPartner(p, at, to.to)
+			o := newReplicaSender(p, at, to.to)
 			o.guest, p.partners = true, append(p.partners, o)
 		}
 	}
 }
 
 // gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
-func (o *partner) gets(a *directory.Assignment) bool {
+func (o *replicaSender) gets(a *directory.Assignment) bool {
 	return a.Lender == o.at.Member || (a.Lender == 0 || !a.Bare) && !o.guest
 }
 
@@ -146,7 +146,7 @@ func has(epochs map[int]uint64, shards []directory.Kept) bool {
 }
 
 // give begins an exchange of roles.
-func (o *partner) startSwitchover(shards []directory.Kept, lent bool) {
+func (o *replicaSender) startSwitchover(shards []directory.Kept, lent bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
 	p.gift = &gift{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}

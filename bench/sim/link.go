@@ -247,7 +247,7 @@ func (w *World) fullyReplicated() bool {
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
 		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Resting || p.gift != nil || !inRing(d, &m) ||
-			slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && (!o.inSync || o.silent()) }) {
+			slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && (!o.inSync || o.silent()) }) {
 			return false
 		}
 	}

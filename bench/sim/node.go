@@ -109,7 +109,7 @@ func (n *node) start() {
 	})
 	p.every(moveTick, p.tickMoves)
 	if w.o.Whole && w.o.Copies {
-		p.every(partnerTick, func() { p.tickReplication() })
+		p.every(replicationTick, func() { p.tickReplication() })
 	}
 }
 

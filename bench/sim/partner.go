@@ -16,7 +16,7 @@ import (
 // breaks does not go on: the partner is filled anew.
 
 const (
-	partnerTick = 20
+	replicationTick = 20
 	// maxSilence is how long a partner may have something to acknowledge.
 	maxSilence = 1500
 	// askAgain is after how long an entry is proposed again whose result has not come.
@@ -30,7 +30,7 @@ const (
 )
 
 // partner is another process that is to have a copy of this one's shards.
-type partner struct {
+type replicaSender struct {
 	p  *process
 	at directory.Copy
 	*link
@@ -57,13 +57,13 @@ func (p *process) tickReplication() {
 		return
 	}
 	d := p.env.Where.Load()
-	wanted, ready := placement.Partners(d.Members, p.number, d.Copies-1), true
+	wanted, ready := placement.Replicas(d.Members, p.number, d.Copies-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
 		at, to := directory.Copy{Member: n, Process: d.Member(n).Process}, p.stream(n)
-		i := slices.IndexFunc(p.partners, func(o *partner) bool { return o.at == at })
+		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
-			p.partners = append(p.partners, newPartner(p, at, to.to))
+			p.partners = append(p.partners, newReplicaSender(p, at, to.to))
 		}
 		ready = ready && i >= 0 && p.partners[i].inSync
 	}
@@ -82,8 +82,8 @@ func (p *process) tickReplication() {
 	p.tickGracefulRestart()
 }
 
-func newPartner(p *process, at directory.Copy, to *process) *partner {
-	o := &partner{p: p, at: at, link: newLink(p, to)}
+func newReplicaSender(p *process, at directory.Copy, to *process) *replicaSender {
+	o := &replicaSender{p: p, at: at, link: newLink(p, to)}
 	o.log = p.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 		if !o.gates {
 			r.Safe(end)
@@ -104,7 +104,7 @@ func newPartner(p *process, at directory.Copy, to *process) *partner {
 }
 
 // tick does the next thing that the partner needs.
-func (o *partner) tick() {
+func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Where.Load()
 	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == p.number && a.Bare })
 	switch {
@@ -128,7 +128,7 @@ func (o *partner) tick() {
 }
 
 // heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
-func (o *partner) heard(has map[int]uint64, arriving []int) {
+func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 	p, d := o.p, o.p.env.Where.Load()
 	var all []directory.Kept
 	for i := range d.Assignments {
@@ -162,10 +162,10 @@ func (o *partner) heard(has map[int]uint64, arriving []int) {
 }
 
 // full tells whether the partner has no room.
-func (o *partner) full() bool { return !o.p.w.calm && o.p.w.now < o.to.node.fullUntil }
+func (o *replicaSender) full() bool { return !o.p.w.calm && o.p.w.now < o.to.node.fullUntil }
 
 // copyMore copies the next piece of a shard, as standby.Fill does.
-func (o *partner) copyMore() {
+func (o *replicaSender) copyMore() {
 	f, log := o.fill, o.p.log
 	var ops []byte
 	done := f.walk.Gone()
@@ -187,7 +187,7 @@ func (o *partner) copyMore() {
 }
 
 // tell tells the catalog that the partner has these shards, which are all.
-func (o *partner) tell(all []directory.Kept) {
+func (o *replicaSender) tell(all []directory.Kept) {
 	p, c := o.p, o.p.w.arbiter.real
 	me := c.known(p, p.number)
 	if o.until = p.w.now + askAgain; !o.inSync {
@@ -200,17 +200,17 @@ func (o *partner) tell(all []directory.Kept) {
 		c.propose(p, catalog.NewCopyAdd(me, o.process(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
-		return slices.ContainsFunc(p.partners, func(o *partner) bool { return o.gates && o.has[k.Shard] != k.Epoch })
+		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
 	})
 	c.propose(p, catalog.NewCovered(me, all), nil)
 }
 
-func (o *partner) process() catalog.Process {
+func (o *replicaSender) process() catalog.Process {
 	return catalog.Process{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
 }
 
 // compare has the partner compare the slots of a shard's keys with this process's, as standby.Compare does.
-func (o *partner) compare() {
+func (o *replicaSender) compare() {
 	p := o.p
 	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
 		for _, key := range keysOf(s.engine, 0) {
@@ -221,7 +221,7 @@ func (o *partner) compare() {
 }
 
 // leave has the catalog drop the partner, if that may count it. Until then output waits for it.
-func (o *partner) leave() {
+func (o *replicaSender) leave() {
 	p, c := o.p, o.p.w.arbiter.real
 	if !o.leaves {
 		if o.unanswered > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
@@ -246,13 +246,13 @@ func (o *partner) leave() {
 }
 
 // end forgets the partner.
-func (o *partner) end() {
+func (o *replicaSender) end() {
 	p := o.p
 	if o.fill != nil {
 		o.fill.walk.End()
 	}
 	o.fill, o.leaves, o.broken = nil, true, true
-	p.partners = slices.DeleteFunc(p.partners, func(other *partner) bool { return other == o })
+	p.partners = slices.DeleteFunc(p.partners, func(other *replicaSender) bool { return other == o })
 	o.log.Close()
 	p.release()
 }

@@ -127,7 +127,7 @@ func inRing(d *directory.Directory, m *directory.Member) bool {
 	if d.Copies < 3 {
 		return m.Copies[0].Member != 0
 	}
-	wanted := placement.Partners(d.Members, m.Number, d.Copies-1)
+	wanted := placement.Replicas(d.Members, m.Number, d.Copies-1)
 	return m.Copies[d.Copies-1].Member == 0 && len(wanted) == d.Copies-1 &&
 		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) })
 }

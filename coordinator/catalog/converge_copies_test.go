@@ -121,7 +121,7 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 		all = append(all, m.Member)
 	}
 	wanted, ready := map[directory.Copy]bool{}, true
-	for _, n := range placement.Partners(all, m.Number, w.s.Copies()-1) {
+	for _, n := range placement.Replicas(all, m.Number, w.s.Copies()-1) {
 		other, to := w.s.ByNumber(n), w.of(n)
 		at := directory.Copy{Member: n, Process: other.Process}
 		if wanted[at] = true; p.theirs[at] == nil && to != nil {

@@ -84,7 +84,7 @@ func (s *State) promotionCost(m, by *Member) []int {
 // distance tells how many members come before by as partners of m. The first one is to have the others as its own partners. If it has not
 // it has dropped them, as they have failed.
 func (s *State) ringDistance(m, by *Member) int {
-	return slices.Index(append(placement.Partners(s.topologyMembers(), m.Number, len(s.members)), by.Number), by.Number)
+	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), by.Number), by.Number)
 }
 
 // listed returns the members as a directory has them.

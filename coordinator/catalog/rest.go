@@ -120,9 +120,9 @@ func (s *State) blocksHandoff(m *Member) bool {
 		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
 			return false
 		}
-		partners := placement.Partners(members, o.Number, s.Copies()-1)
+		replicas := placement.Replicas(members, o.Number, s.Copies()-1)
 		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == o.Number && p.Lender == m.Number }) ||
-			o.Resting && slices.Contains(partners, m.Number) && len(slices.DeleteFunc(partners, away)) == 0
+			o.Resting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
 	}
 	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
 }

@@ -27,8 +27,8 @@ func TestHeirsHaveHolders(t *testing.T) {
 			}
 		}
 		for _, m := range members {
-			p := Partners(members, m.Number, 2)
-			if len(p) == 2 && !slices.Contains(Partners(members, p[0], 2), p[1]) && !slices.Contains(Partners(members, p[1], 2), p[0]) {
+			p := Replicas(members, m.Number, 2)
+			if len(p) == 2 && !slices.Contains(Replicas(members, p[0], 2), p[1]) && !slices.Contains(Replicas(members, p[1], 2), p[0]) {
 				t.Fatalf("zones of %v: member %d has the partners %v, and neither has the other", sizes, m.Number, p)
 			}
 		}
@@ -41,13 +41,13 @@ type changing struct{ directory.Directory }
 // step makes a member add a partner, or drop one, and tells whether it has.
 func (c *changing) step(self, other directory.Number) bool {
 	c.Self = self
-	me, partner, wanted := c.Me(), c.Member(other), Partners(c.Members, self, c.Copies-1)
-	at := directory.Copy{Member: other, Process: partner.Process}
+	me, replica, wanted := c.Me(), c.Member(other), Replicas(c.Members, self, c.Copies-1)
+	at := directory.Copy{Member: other, Process: replica.Process}
 	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.Copied(c.Member(n)) })
 	switch free := slices.Index(me.Copies[:], directory.Copy{}); {
-	case slices.Contains(wanted, other) && !me.Copied(partner) && free >= 0:
+	case slices.Contains(wanted, other) && !me.Copied(replica) && free >= 0:
 		me.Copies[free] = at
-	case !slices.Contains(wanted, other) && me.Copied(partner) && Dispensable(&c.Directory, partner, ready):
+	case !slices.Contains(wanted, other) && me.Copied(replica) && Dispensable(&c.Directory, replica, ready):
 		me.Copies[slices.Index(me.Copies[:], at)] = directory.Copy{}
 	default:
 		return false
@@ -93,7 +93,7 @@ func TestRingTakesMembersIn(t *testing.T) {
 			}
 		})
 		for _, m := range c.Members {
-			wanted := Partners(c.Members, m.Number, c.Copies-1)
+			wanted := Replicas(c.Members, m.Number, c.Copies-1)
 			if slices.ContainsFunc(c.Members, func(o directory.Member) bool { return m.Copied(&o) != slices.Contains(wanted, o.Number) }) {
 				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.Copies, wanted)
 			}

@@ -10,7 +10,7 @@ import (
 // Partners returns the members that are to have copies of the log of a member's process, count of them or as many as there
 // are that are up, or rest. They are the next ones in a ring of all members, so that each has about as many copies of others. Those in
 // other zones come first, if possible each in its own. Witnesses have no part in that.
-func Partners(members []directory.Member, self directory.Number, count int) (partners []directory.Number) {
+func Replicas(members []directory.Member, self directory.Number, count int) (replicas []directory.Number) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m directory.Member) bool { return m.Witness }))
 	at := slices.IndexFunc(order, func(m *directory.Member) bool { return m.Number == self })
 	if at < 0 {
@@ -18,7 +18,7 @@ func Partners(members []directory.Member, self directory.Number, count int) (par
 	}
 	used := map[string]int{order[at].Zone: 1}
 	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *directory.Member) bool { return m.State != directory.Up && !m.Resting })
-	for len(partners) < count && len(next) > 0 {
+	for len(replicas) < count && len(next) > 0 {
 		best := 0
 		for i, m := range next {
 			if used[m.Zone] < used[next[best].Zone] {
@@ -26,10 +26,10 @@ func Partners(members []directory.Member, self directory.Number, count int) (par
 			}
 		}
 		used[next[best].Zone]++
-		partners = append(partners, next[best].Number)
+		replicas = append(replicas, next[best].Number)
 		next = slices.Delete(next, best, best+1)
 	}
-	return partners
+	return replicas
 }
 
 // Dispensable tells whether this node is to drop a partner now that Partners does not name any more. ready tells that those whom it
@@ -37,25 +37,25 @@ func Partners(members []directory.Member, self directory.Number, count int) (par
 //
 // With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
 // at once. So a partner stays until the ring has such a pair for all who rely on it.
-func Dispensable(d *directory.Directory, partner *directory.Member, ready bool) bool {
+func Dispensable(d *directory.Directory, replica *directory.Member, ready bool) bool {
 	me := d.Me()
 	switch {
 	case d.Copies <= 1:
 		return true
-	case me == nil || !me.Copied(partner):
+	case me == nil || !me.Copied(replica):
 		return ready
 	case !ready:
-		return inTheWay(d, me) == partner.Number
+		return inTheWay(d, me) == replica.Number
 	}
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		relies := m.Number == me.Number || m.State == directory.Up && m.Copied(me) && m.Copied(partner)
+		relies := m.Number == me.Number || m.State == directory.Up && m.Copied(me) && m.Copied(replica)
 		return relies && !paired(d, &m)
 	})
 }
 
 // inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
 func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
-	wanted := Partners(d.Members, m.Number, d.Copies-1)
+	wanted := Replicas(d.Members, m.Number, d.Copies-1)
 	if slices.Contains(m.Copies[:], directory.Copy{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) }) {
 		return 0
 	}
@@ -69,13 +69,13 @@ func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
 
 // paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
 func paired(d *directory.Directory, m *directory.Member) bool {
-	wanted := Partners(d.Members, m.Number, d.Copies-1)
+	wanted := Replicas(d.Members, m.Number, d.Copies-1)
 	for _, n := range wanted {
 		heir := d.Member(n)
 		holds := func(n directory.Number) bool {
 			return slices.Contains(wanted, n) && m.Copied(d.Member(n)) && heir.Copied(d.Member(n))
 		}
-		if m.Copied(heir) && slices.ContainsFunc(Partners(d.Members, n, d.Copies-1), holds) {
+		if m.Copied(heir) && slices.ContainsFunc(Replicas(d.Members, n, d.Copies-1), holds) {
 			return true
 		}
 	}

@@ -48,13 +48,13 @@ func TestPartners(t *testing.T) {
 		members := some(c.members)
 		var got [][]directory.Number
 		for i := range members {
-			got = append(got, Partners(members, members[i].Number, c.copies))
+			got = append(got, Replicas(members, members[i].Number, c.copies))
 		}
 		if fmt.Sprint(got) != c.want {
 			t.Errorf("%s, %d: %v, want %s", c.members, c.copies, got, c.want)
 		}
 	}
-	if got := Partners(some("ab"), 9, 1); got != nil {
+	if got := Replicas(some("ab"), 9, 1); got != nil {
 		t.Errorf("a stranger has partners: %v", got)
 	}
 }
@@ -71,15 +71,15 @@ func TestPartnersAreSpread(t *testing.T) {
 		}
 		members, has := some(text), map[directory.Number]int{}
 		for i := range members {
-			partners := Partners(members, members[i].Number, copies)
+			replicas := Replicas(members, members[i].Number, copies)
 			seen := map[string]bool{members[i].Zone: true}
-			for _, p := range partners {
+			for _, p := range replicas {
 				has[p]++
 				seen[members[p-1].Zone] = true
 			}
-			unique := slices.Compact(slices.Sorted(slices.Values(partners)))
+			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
 			if len(unique) != min(copies, len(members)-1) || slices.Contains(unique, members[i].Number) || len(seen) != min(zones, copies+1) {
-				t.Fatalf("%s: partners of %d are %v", text, i+1, partners)
+				t.Fatalf("%s: partners of %d are %v", text, i+1, replicas)
 			}
 		}
 		for n, count := range has {
@@ -92,7 +92,7 @@ func TestPartnersAreSpread(t *testing.T) {
 		}
 		more, changed := some(text+"a"), 0
 		for i := range members {
-			if !slices.Equal(Partners(members, members[i].Number, copies), Partners(more, members[i].Number, copies)) {
+			if !slices.Equal(Replicas(members, members[i].Number, copies), Replicas(more, members[i].Number, copies)) {
 				changed++
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // fill gives the partner copies of the shards that it lacks, until it has all of them.
-func (o *partner) fill(ctx context.Context, l *link) (has, error) {
+func (o *remoteReplica) fill(ctx context.Context, l *link) (has, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
 		layout, opened := o.p.o.Where.Load().Layout(), o.opened()
@@ -52,14 +52,14 @@ func (o *partner) fill(ctx context.Context, l *link) (has, error) {
 }
 
 // opened tells whether all shards are open that the directory gives this node.
-func (o *partner) opened() bool {
+func (o *remoteReplica) opened() bool {
 	d := o.p.o.Where.Load()
 	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.Mine(s.Index) && s.Owner() != 0 })
 }
 
 // missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
 // does not get all data by the log.
-func (o *partner) missing(h has) (list []*shard.Handle, wait bool) {
+func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
 	d := o.p.o.Where.Load()
 	for i, s := range o.p.o.Shards {
 		a := &d.Assignments[i]
@@ -89,7 +89,7 @@ type fillState struct {
 }
 
 // copyAll gives the partner copies of these shards.
-func (o *partner) copyAll(ctx context.Context, l *link, shards []*shard.Handle) error {
+func (o *remoteReplica) copyAll(ctx context.Context, l *link, shards []*shard.Handle) error {
 	defer o.filling.Store(nil)
 	st := fillState{began: time.Now()}
 	for i, s := range shards {

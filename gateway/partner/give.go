@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	errNoPartner = errors.New("no other node has a copy of this node's shards")
+	errNoReplica = errors.New("no other node has a copy of this node's shards")
 	errLacks     = errors.New("the partner does not have all shards yet")
 )
 
@@ -43,7 +43,7 @@ type gift struct {
 func (p *Partners) Give(ctx context.Context, member directory.Number, shards []int, lent bool) error {
 	d := p.o.Where.Load()
 	p.mu.Lock()
-	var to *partner
+	var to *remoteReplica
 	for at, one := range p.theirs {
 		m := d.Member(at.Member)
 		if one.is(inSync) && m != nil && m.State == directory.Up && (member == at.Member || member == 0 && (to == nil || at.Member < to.at.Member)) {
@@ -52,7 +52,7 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 	}
 	p.mu.Unlock()
 	if to == nil {
-		return errNoPartner
+		return errNoReplica
 	}
 	g := gift{ctx, shards, lent, make(chan error, 1)}
 	select {
@@ -74,7 +74,7 @@ func (p *Partners) FailoverPending() bool {
 }
 
 // serveGuest serves a guest until it has what it has lent, and is not one any more.
-func (o *partner) serveGuest(ctx context.Context, l *link) error {
+func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
 	for {
 		if err := o.giveBack(ctx, l); err != nil {
 			return err
@@ -100,7 +100,7 @@ func lentBy(d *directory.Directory, lender directory.Number) (lent []int) {
 }
 
 // giveBack gives the partner the shards that it has lent to this node, once it has copies of them.
-func (o *partner) giveBack(ctx context.Context, l *link) error {
+func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 	for tried, began := 0, time.Now(); ; tried++ {
 		d := o.p.o.Where.Load()
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
@@ -126,7 +126,7 @@ func (o *partner) giveBack(ctx context.Context, l *link) error {
 }
 
 // handOver makes the partner the owner of shards that it has copies of.
-func (o *partner) handOver(ctx context.Context, l *link, list []int, lent bool) error {
+func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent bool) error {
 	began := time.Now()
 	shards, kept := make([]*shard.Handle, len(list)), make([]directory.Kept, len(list))
 	for i, n := range list {
@@ -156,7 +156,7 @@ func (o *partner) handOver(ctx context.Context, l *link, list []int, lent bool) 
 
 // followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
 // handed over to it, and must not be replaced or freed.
-func followed(ctx context.Context, o *partner, l *link) error {
+func followed(ctx context.Context, o *remoteReplica, l *link) error {
 	for d := o.p.o.Where.Load(); ; sleep(ctx, lookAgain) {
 		if epoch, err := l.askNumber(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
 			return err
@@ -166,7 +166,7 @@ func followed(ctx context.Context, o *partner, l *link) error {
 
 // saved returns once the files of the partner's copy have all its shards, and are durable; or when wanted is false. Shards that it had
 // itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
-func saved(ctx context.Context, o *partner, l *link, wanted func() bool) error {
+func saved(ctx context.Context, o *remoteReplica, l *link, wanted func() bool) error {
 	for wanted() {
 		asking, cancel := context.WithTimeoutCause(ctx, flushFor, errSilent)
 		left, err := l.askNumber(asking, frameUnsaved)
@@ -184,7 +184,7 @@ func saved(ctx context.Context, o *partner, l *link, wanted func() bool) error {
 }
 
 // give hands the shards of a gift over.
-func (g gift) give(ctx context.Context, o *partner, l *link) error {
+func (g gift) give(ctx context.Context, o *remoteReplica, l *link) error {
 	err := saved(ctx, o, l, func() bool { return g.ctx.Err() == nil })
 	if err = cmp.Or(err, context.Cause(g.ctx)); err != nil {
 		return err
@@ -194,7 +194,7 @@ func (g gift) give(ctx context.Context, o *partner, l *link) error {
 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far
 // is safe: else others could lose the rest of a transaction whose part on these shards the new owner shows.
-func (o *partner) agrees(ctx context.Context, l *link, kept []directory.Kept) error {
+func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Kept) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, agreeFor, errSilent)
 	defer cancel()
 	position := o.p.o.Log.Last()

@@ -56,7 +56,7 @@ func newTrio(t *testing.T, behind int) *trio {
 		}
 	}
 	r.link = connect(t, 2, changelog.New(), r.holder)
-	one := &partner{}
+	one := &remoteReplica{}
 	one.link.Store(r.link)
 	r.heir.theirs[directory.Copy{Member: 3, Process: 3}] = one
 	return r

@@ -90,5 +90,5 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.
 func mutual(d *directory.Directory, with directory.Number) bool {
-	return slices.Contains(placement.Partners(d.Members, with, d.Copies-1), d.Self)
+	return slices.Contains(placement.Replicas(d.Members, with, d.Copies-1), d.Self)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // partner is another node's process that is to have a copy of this node's shards.
-type partner struct {
+type remoteReplica struct {
 	p      *Partners
 	at     directory.Copy
 	member directory.Member
@@ -59,9 +59,9 @@ const (
 )
 
 // begin begins to give the log to a partner. The caller holds p.mu.
-func (p *Partners) begin(m directory.Member, at directory.Copy, guest bool) *partner {
+func (p *Partners) begin(m directory.Member, at directory.Copy, guest bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(p.ctx)
-	one := &partner{p: p, at: at, member: m, guest: guest, cancel: cancel, news: make(chan struct{}, 1), gifts: make(chan gift)}
+	one := &remoteReplica{p: p, at: at, member: m, guest: guest, cancel: cancel, news: make(chan struct{}, 1), gifts: make(chan gift)}
 	p.done.Go(func() {
 		defer p.ended(one)
 		defer cancel()
@@ -80,10 +80,10 @@ func (p *Partners) begin(m directory.Member, at directory.Copy, guest bool) *par
 	return one
 }
 
-func (o *partner) is(state int32) bool { return o.state.Load() == state }
+func (o *remoteReplica) is(state int32) bool { return o.state.Load() == state }
 
 // stir makes the partner look at the directory.
-func (o *partner) stir() {
+func (o *remoteReplica) stir() {
 	select {
 	case o.news <- struct{}{}:
 	default:
@@ -91,10 +91,10 @@ func (o *partner) stir() {
 }
 
 // astray tells whether the partner is a member that this node does not reach. The caller holds p.mu.
-func (o *partner) astray() bool { return o.unheard >= astrayAfter }
+func (o *remoteReplica) astray() bool { return o.unheard >= astrayAfter }
 
 // tick looks whether the partner is silent. The caller holds p.mu.
-func (o *partner) tick() {
+func (o *remoteReplica) tick() {
 	was, unheard := o.astray(), o.is(dialling)
 	if l := o.link.Load(); l != nil {
 		received, owes := l.acknowledged()
@@ -116,7 +116,7 @@ func (o *partner) tick() {
 }
 
 // serve gives the log to the partner until the link breaks, or ctx ends. synced tells that it had everything.
-func (o *partner) serve(ctx context.Context) (synced bool, err error) {
+func (o *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	if err := o.p.o.Wake(ctx); err != nil {
 		return false, err
 	}
@@ -164,7 +164,7 @@ func (o *partner) serve(ctx context.Context) (synced bool, err error) {
 }
 
 // start gives the partner the log, if possible from where an earlier link has broken.
-func (o *partner) start(ctx context.Context, l *link) error {
+func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	o.p.backlog.follow(o.p.o.Log)
 	if err := followed(ctx, o, l); err != nil {
 		return err
@@ -193,7 +193,7 @@ func (o *partner) start(ctx context.Context, l *link) error {
 
 // keep brings the partner in sync and keeps it so, as long as it answers. added tells that the catalog has counted it, and
 // does not any more.
-func (o *partner) keep(ctx context.Context, l *link) (added bool, err error) {
+func (o *remoteReplica) keep(ctx context.Context, l *link) (added bool, err error) {
 	began := time.Now()
 	o.state.Store(filling)
 	added, err = o.join(ctx, l)
@@ -212,7 +212,7 @@ func (o *partner) keep(ctx context.Context, l *link) (added bool, err error) {
 }
 
 // leave waits until the catalog does not count the partner any more. Until then output waits for it.
-func (o *partner) leave(ctx context.Context, l *link, why error) {
+func (o *remoteReplica) leave(ctx context.Context, l *link, why error) {
 	if ctx.Err() == nil {
 		o.p.o.Logger.Warn("a partner has no copy of this node's shards any more", "partner", o.member.Name, "reason", why)
 	}
@@ -230,7 +230,7 @@ func (o *partner) leave(ctx context.Context, l *link, why error) {
 }
 
 // join gives the partner what it lacks, and has the catalog count it. added tells that the catalog may do so.
-func (o *partner) join(ctx context.Context, l *link) (added bool, err error) {
+func (o *remoteReplica) join(ctx context.Context, l *link) (added bool, err error) {
 	for {
 		has, err := o.fill(ctx, l)
 		if err != nil {
@@ -255,7 +255,7 @@ func (o *partner) join(ctx context.Context, l *link) (added bool, err error) {
 }
 
 // kept returns the shards of this node that the partner has.
-func (o *partner) kept(h has) (all []directory.Kept) {
+func (o *remoteReplica) kept(h has) (all []directory.Kept) {
 	d := o.p.o.Where.Load()
 	for _, n := range slices.Sorted(maps.Keys(h.epochs)) {
 		if n < len(d.Assignments) && d.Mine(n) {
@@ -266,7 +266,7 @@ func (o *partner) kept(h has) (all []directory.Kept) {
 }
 
 // follow looks after a partner that is in sync.
-func (o *partner) follow(ctx context.Context, l *link) error {
+func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 	reminded := uint64(0)
 	forget := time.NewTicker(outcomesEvery)
 	defer forget.Stop()
@@ -318,7 +318,7 @@ func (o *partner) follow(ctx context.Context, l *link) error {
 
 // cover gives the partner the shards that this node has taken over since, and tells the catalog once all partners have
 // them.
-func (o *partner) cover(ctx context.Context, l *link) error {
+func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
 	bare := func(a directory.Assignment) bool {
 		return a.Owner == d.Self && a.Bare && (a.Lender == 0 || d.Copies > 2)

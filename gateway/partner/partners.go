@@ -72,9 +72,9 @@ type Partners struct {
 	swap sync.Mutex
 
 	mu     sync.Mutex
-	theirs map[directory.Copy]*partner   // who get this node's log
-	ours   map[directory.Process]*copied // of others' logs
-	parted map[int]parted                // shards that this node has handed over
+	theirs map[directory.Copy]*remoteReplica // who get this node's log
+	ours   map[directory.Process]*copied     // of others' logs
+	parted map[int]parted                    // shards that this node has handed over
 	// partedBytes is what updateAccounts has charged for parted.
 	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
@@ -100,7 +100,7 @@ func (t *tally) Stats() session.CopyStats {
 // New returns Partners that have no links yet.
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
-	p := &Partners{o: o, theirs: map[directory.Copy]*partner{}, ours: map[directory.Process]*copied{}, parted: map[int]parted{}}
+	p := &Partners{o: o, theirs: map[directory.Copy]*remoteReplica{}, ours: map[directory.Process]*copied{}, parted: map[int]parted{}}
 	p.rested = map[directory.Number]directory.Process{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
@@ -195,7 +195,7 @@ func (p *Partners) choose(d *directory.Directory) {
 }
 
 // wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
-func wantedBy(d *directory.Directory, theirs map[directory.Copy]*partner) map[directory.Copy]bool {
+func wantedBy(d *directory.Directory, theirs map[directory.Copy]*remoteReplica) map[directory.Copy]bool {
 	wanted := map[directory.Copy]bool{}
 	if d.Me() == nil {
 		return wanted
@@ -206,7 +206,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Copy]*partner) map[di
 		}
 	}
 	missing := d.Copies - 1
-	for _, n := range placement.Partners(d.Members, d.Self, len(d.Members)) {
+	for _, n := range placement.Replicas(d.Members, d.Self, len(d.Members)) {
 		if missing <= 0 {
 			break
 		}
@@ -220,7 +220,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Copy]*partner) map[di
 }
 
 // ended forgets a partner.
-func (p *Partners) ended(one *partner) {
+func (p *Partners) ended(one *remoteReplica) {
 	p.mu.Lock()
 	delete(p.theirs, one.at)
 	p.mu.Unlock()

@@ -81,7 +81,7 @@ func (p *Partners) FreeDeleted() (more bool) {
 }
 
 // fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.
-func fits(ctx context.Context, o *partner, l *link, shards []*shard.Handle, margin bool) error {
+func fits(ctx context.Context, o *remoteReplica, l *link, shards []*shard.Handle, margin bool) error {
 	switch {
 	case len(shards) == 0 || o.guest: // it has had them before
 		return nil
@@ -110,7 +110,7 @@ type growth int64
 
 // outgrown tells whether this node's shards have grown by an eighth since the partner is full. A partner that is full for its own keys,
 // or as its limit was lowered, keeps the copy until then.
-func (g *growth) outgrown(o *partner) bool {
+func (g *growth) outgrown(o *remoteReplica) bool {
 	if o.p.o.Memory.Room(o.at.Member) {
 		*g = 0
 		return false
@@ -126,7 +126,7 @@ func (g *growth) outgrown(o *partner) bool {
 }
 
 // lacksRoom says in the log that a partner has no room, once until it has had some.
-func (o *partner) warnFull() {
+func (o *remoteReplica) warnFull() {
 	if !o.cramped {
 		o.p.o.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", o.member.Name)
 	}
@@ -134,7 +134,7 @@ func (o *partner) warnFull() {
 }
 
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
-func free(ctx context.Context, o *partner, l *link) {
+func free(ctx context.Context, o *remoteReplica, l *link) {
 	if o.warnFull(); followed(ctx, o, l) == nil {
 		_, _ = l.ask(ctx, frameFree)
 	}

@@ -28,7 +28,7 @@ func TestSilentMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer theirs.Close()
-	l, o := newLink(ours), &partner{p: New(p.owner.o)}
+	l, o := newLink(ours), &remoteReplica{p: New(p.owner.o)}
 	defer o.p.Stop()
 	defer l.fail(errClosed)
 	o.p.o.Suspected, l.gates = nobody, true

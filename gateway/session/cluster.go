@@ -344,7 +344,7 @@ func copiesOf(d *directory.Directory, m *directory.Member) (has, filled []direct
 	if m.State == directory.Down || m.Resting {
 		return has, filled
 	}
-	for _, n := range placement.Partners(d.Members, m.Number, d.Copies-1) {
+	for _, n := range placement.Replicas(d.Members, m.Number, d.Copies-1) {
 		if !slices.Contains(has, n) && fills(d, m, d.Member(n)) {
 			filled = append(filled, n)
 		}
@@ -354,11 +354,11 @@ func copiesOf(d *directory.Directory, m *directory.Member) (has, filled []direct
 
 // fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
 // to its lender only.
-func fills(d *directory.Directory, m, partner *directory.Member) bool {
+func fills(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
-		return a.Owner == m.Number && !a.In(partner.Process) && (a.Lender == 0 || a.Lender == partner.Number)
+		return a.Owner == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
 	}
-	return !partner.Resting && (!m.Copied(partner) || slices.ContainsFunc(d.Assignments, due))
+	return !replica.Resting && (!m.Copied(replica) || slices.ContainsFunc(d.Assignments, due))
 }
 
 // Unreachable is the state of a node that does not answer, and that the catalog has not
