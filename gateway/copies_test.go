@@ -29,7 +29,7 @@ func copies(t testing.TB, nodes []*gateway.Gateway, n int) {
 	eventually(t, "each node has its copies", func() bool {
 		d := nodes[0].Node.Env.Where.Load()
 		for i := range d.Members {
-			if d.Members[i].Copies[n-2].Member == 0 {
+			if d.Members[i].InSync[n-2].Member == 0 {
 				return false
 			}
 		}
@@ -118,7 +118,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		}
 	}
 	write := func(of directory.Number, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
-	copied := func(n directory.Number) bool { return nodes[0].Node.Env.Where.Load().Member(n).Copies[0].Member != 0 }
+	copied := func(n directory.Number) bool { return nodes[0].Node.Env.Where.Load().Member(n).InSync[0].Member != 0 }
 	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
 	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
 	for i := range 100 {

@@ -27,7 +27,7 @@ func TestTickGoesOn(t *testing.T) {
 func TestCopiesAreFreed(t *testing.T) {
 	configs := founders(t, 2)
 	for i := range configs {
-		configs[i].Cluster.Copies = 2
+		configs[i].Cluster.ReplicationFactor = 2
 	}
 	_, clients := together(t, configs)
 	const much = 1 << 20

@@ -395,7 +395,7 @@ func TestLostShardsAreNotForgotten(t *testing.T) {
 	configs, dir, said := founders(t, 2), t.TempDir(), &told{}
 	for i := range configs {
 		configs[i].Dump, configs[i].Say = keeping(dir, said).Dump, said.say
-		configs[i].Cluster.Copies = 1
+		configs[i].Cluster.ReplicationFactor = 1
 	}
 	nodes, clients := together(t, configs)
 	for i := range 100 {

@@ -32,7 +32,7 @@ type ClusterConfig struct {
 	Dir                               string
 	Join                              []string
 	Expect                            int
-	Copies                            int // of each key, in a cluster that this node founds; 0: as many as usual
+	ReplicationFactor                 int // of each key, in a cluster that this node founds; 0: as many as usual
 	Witness                           bool
 	Discoverable                      bool // see cluster.Options
 	Secret                            auth.Secret
@@ -47,11 +47,11 @@ type ClusterConfig struct {
 type member struct {
 	g *Gateway
 	*cluster.Cluster
-	streams     *net.TCPListener
-	joinCommand string
-	copies      int // that it was started with, 0: it was not told
-	dir         string
-	isolated    bool
+	streams           *net.TCPListener
+	joinCommand       string
+	replicationFactor int // that it was started with, 0: it was not told
+	dir               string
+	isolated          bool
 }
 
 // answerAfter is how long a node may take to join before it answers clients that it is
@@ -137,7 +137,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err)
 	}
-	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), copies: c.Copies, dir: c.Dir, isolated: c.Isolated}
+	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), replicationFactor: c.ReplicationFactor, dir: c.Dir, isolated: c.Isolated}
 	if !c.Isolated {
 		gossipPort, _ := m.Ports()
 		g.member.joinCommand = suggest.Join(m.Directory().Cluster, c.Host, gossipPort, c.JoinOptions)
@@ -149,7 +149,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 
 // founding are the settings of a cluster that the node founds, beyond what the node itself was started with.
 func founding(cfg *Config) (pairs []string) {
-	if n := cfg.Cluster.Copies; n != 0 {
+	if n := cfg.Cluster.ReplicationFactor; n != 0 {
 		pairs = append(pairs, "copies", strconv.Itoa(n))
 	}
 	for _, name := range settings.CatalogOnly {
@@ -248,7 +248,7 @@ func (m *member) run() {
 
 // compare tells whoever has started the node if the cluster keeps another number of copies.
 func (m *member) compare() {
-	if has := m.g.Server.Config.Value("copies"); m.copies != 0 && strconv.Itoa(m.copies) != has {
+	if has := m.g.Server.Config.Value("copies"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != has {
 		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", has)
 	}
 }

@@ -154,7 +154,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	const keys = 3000
 	configs := founders(t, 4)
 	for i := range configs {
-		configs[i].Cluster.Expect, configs[i].Cluster.Copies = 3, 2
+		configs[i].Cluster.Expect, configs[i].Cluster.ReplicationFactor = 3, 2
 	}
 	configs[3].Cluster.Expect = 0
 	nodes, clients := together(t, configs[:3])

@@ -61,7 +61,7 @@ func (g *Gateway) promoteOnSwitchover(of directory.Process, shards []int) map[in
 }
 
 // HandOver implements partner.Catalog.
-func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool) error {
+func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool) error {
 	return m.Cluster.HandOver(ctx, to, shards, lent, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Where.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
@@ -70,7 +70,7 @@ func (m *member) HandOver(ctx context.Context, to directory.Copy, shards []direc
 }
 
 // Copying implements session.Copying.
-func (m *member) Copying() session.CopyStats {
+func (m *member) ReplicationStats() session.ReplicationStats {
 	st := m.g.storage.replication.Stats()
 	for _, f := range m.g.storage.replication.Fills() {
 		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft

@@ -61,7 +61,7 @@ func (p *power) join(g *Gateway) partner.Disk {
 		p.incarnation = me.Incarnation
 	}
 	return partner.Disk{
-		Dir: filepath.Join(p.s.dir, copiesDir), Policy: p.policy, Secured: p.secured, Outlast: p.marks.Outlast,
+		Dir: filepath.Join(p.s.dir, replicasDir), Policy: p.policy, Secured: p.secured, Outlast: p.marks.Outlast,
 		Least: func() int64 { return p.s.settings.Load().Least },
 	}
 }
@@ -184,12 +184,12 @@ func (s *storage) Restart() catalog.Restart {
 	closed, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return catalog.Restart{Stored: partner.Stored(filepath.Join(s.dir, copiesDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
+	return catalog.Restart{Stored: partner.Stored(filepath.Join(s.dir, replicasDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
 }
 
 // Handed implements cluster.Disk.
 func (s *storage) Handed(by directory.Process, epochs map[int]uint64) error {
-	all, err := partner.Handed(filepath.Join(s.dir, copiesDir), by, epochs)
+	all, err := partner.Handed(filepath.Join(s.dir, replicasDir), by, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, d := range all { // the order has no effect

@@ -28,7 +28,7 @@ const (
 // another error the node is as before, but for shards that it has lent.
 func (s *shutdown) rest(ctx context.Context, m *member) error {
 	p := s.g.storage.replication
-	if d := m.Directory(); s.g.storage.dir == "" || d.Copies < 2 || len(d.Members) < 2 {
+	if d := m.Directory(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}
 	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Resting {

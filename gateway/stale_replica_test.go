@@ -59,7 +59,7 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 		cfg.Logger, cfg.Loops, cfg.Shards = slog.New(slog.NewTextHandler(c.logs[i], nil)), 2, 2*n
 		cfg.Console = gateway.ConsoleConfig{Port: ports[2*n+i], Given: true}
 		cfg.Cluster.Join, cfg.Cluster.GossipPort, cfg.Cluster.ActorPort = join, ports[i], ports[n+i]
-		cfg.Cluster.Copies = replicationFactor
+		cfg.Cluster.ReplicationFactor = replicationFactor
 	}
 	c.nodes, c.clients = together(t, c.configs)
 	for _, g := range c.nodes {
@@ -69,7 +69,7 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 	eventually(t, "the shards to be spread and replicated", func() bool {
 		st := status(t, c.clients[0])
 		for _, node := range st.Nodes {
-			if node.Shards != 2 || len(node.CopiedBy) != replicationFactor-1 {
+			if node.Shards != 2 || len(node.InSync) != replicationFactor-1 {
 				return false
 			}
 		}
@@ -159,7 +159,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			t.Parallel()
 			c := startObserved(t, 3, 2)
 			const primary = 1
-			replica := c.index(c.directory(primary).Me().Copies[0].Member)
+			replica := c.index(c.directory(primary).Me().InSync[0].Member)
 			keys := c.fill(primary)
 
 			resume := sync.OnceFunc(c.nodes[replica].BlockReplication())

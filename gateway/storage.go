@@ -61,7 +61,7 @@ const (
 	// dataDir is the folder in a node's --dir with the data of its shards.
 	dataDir = "data"
 	// copiesDir is that with its copies of other nodes' shards.
-	copiesDir = "copies"
+	replicasDir = "copies"
 	// setAsideDir begins the name that dataDir gets when the cluster has given up the data.
 	setAsideDir = "data-given-up-"
 )
@@ -136,7 +136,7 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 
 // read reads the node's data, and starts to write.
 func (s *storage) read() error {
-	o, origins := s.power.options, partner.Origins{Dir: filepath.Join(s.dir, copiesDir), Logger: s.logger}
+	o, origins := s.power.options, partner.Origins{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer origins.Close()
 	o.FS, o.Policy, o.Former = s.lock, s.power.policy(), origins.Former
 	store, found, err := persist.Open(o)

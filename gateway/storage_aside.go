@@ -62,7 +62,7 @@ func (s *storage) pruneSetAside(d *directory.Directory) {
 	s.done.Go(func() {
 		all, waiting := listSetAside(s.dir, d), false
 		for i, old := range all {
-			if len(all)-i <= maxSetAside && (!old.redundant || d.Copies > 1 && d.Spare() == 0) {
+			if len(all)-i <= maxSetAside && (!old.redundant || d.ReplicationFactor > 1 && d.Spare() == 0) {
 				waiting = waiting || old.redundant
 			} else if err := persist.Remove(old.path); err != nil {
 				s.logger.Warn("cannot remove an outdated data directory", "directory", old.path, "error", err)

@@ -66,8 +66,8 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	mustDo(t, clients[0], "SET", "k", "v")
 	eventually(t, "replicas of the third node", func() bool {
 		st := status(t, clients[0])
-		return len(st.Moves) == 0 && st.Nodes[2].Shards == 4 && len(st.Nodes[2].CopiedBy) > 0 && len(st.Voters) == 3 &&
-			st.Nodes[1].Shards == 4 && len(st.Nodes[1].CopiedBy) > 0
+		return len(st.Moves) == 0 && st.Nodes[2].Shards == 4 && len(st.Nodes[2].InSync) > 0 && len(st.Voters) == 3 &&
+			st.Nodes[1].Shards == 4 && len(st.Nodes[1].InSync) > 0
 	})
 	nodes[2].Stop()
 	eventually(t, "the failover", func() bool {

@@ -20,7 +20,7 @@ type Process uint16
 const MaxProcess = 1<<14 - 1
 
 // DefaultCopies is how many processes are to have a shard's data where the setting `copies` was never set.
-const DefaultCopies = 2
+const DefaultReplicationFactor = 2
 
 // DefaultReplaceAfter is for how many seconds a member that rests is waited for where the setting `replace-after` was never set.
 const DefaultReplaceAfter = 60
@@ -30,10 +30,10 @@ const DefaultReplaceAfter = 60
 const DefaultRebalanceOps = 20_000
 
 // MaxCopies is how many processes can have a shard's data at most, its owner's included.
-const MaxCopies = 5
+const MaxReplicationFactor = 5
 
 // Copy is a process that has all of another one's log, and so the data of its shards.
-type Copy struct {
+type Replica struct {
 	Member  Number
 	Process Process
 }
@@ -76,10 +76,10 @@ type Member struct {
 	Standing
 	// Copies are those of the log of its present process that are in sync: each has all that was ever called safe, but
 	// for Bare shards. Behind the last there are zero values.
-	Copies [MaxCopies - 1]Copy
+	InSync [MaxReplicationFactor - 1]Replica
 	// Stale lists the replicas that have left Copies and still have data, the most recent first, followed by zero
 	// values. They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
-	Stale [MaxCopies - 1]Copy
+	Stale [MaxReplicationFactor - 1]Replica
 }
 
 // Endpoints is where clients find a member, besides its Host and ClientPort.
@@ -103,13 +103,13 @@ type Announced struct {
 func (m *Member) Takes() bool { return m.State == Up && !m.Witness }
 
 // Copied tells whether the process of another member has a copy of m's log that is in sync.
-func (m *Member) Copied(by *Member) bool {
-	return by.Process != 0 && slices.Contains(m.Copies[:], Copy{by.Number, by.Process})
+func (m *Member) HasInSyncReplica(by *Member) bool {
+	return by.Process != 0 && slices.Contains(m.InSync[:], Replica{by.Number, by.Process})
 }
 
 // HasStaleReplica reports whether the process of another member is one of m's stale replicas.
 func (m *Member) HasStaleReplica(by *Member) bool {
-	return by.Process != 0 && slices.Contains(m.Stale[:], Copy{by.Number, by.Process})
+	return by.Process != 0 && slices.Contains(m.Stale[:], Replica{by.Number, by.Process})
 }
 
 // Standing is what the catalog says of a member, and since when.
@@ -162,7 +162,7 @@ type Assignment struct {
 	// until they were given it.
 	Bare bool
 	// Holders are the copies that have a Bare shard all the same, and zero values.
-	Holders [MaxCopies - 1]Process
+	Holders [MaxReplicationFactor - 1]Process
 	// Lender is the member that has lent the shard for the time of its rest, 0: none has.
 	Lender Number
 	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
@@ -178,7 +178,9 @@ func (a *Assignment) HandedOver() bool { return a.Taken != 0 && a.Since == a.Epo
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
 // In tells whether the shard is in the copy of its owner's log that a process has.
-func (a *Assignment) In(copy Process) bool { return !a.Bare || slices.Contains(a.Holders[:], copy) }
+func (a *Assignment) In(replica Process) bool {
+	return !a.Bare || slices.Contains(a.Holders[:], replica)
+}
 
 // Kept is what a disk has of a shard.
 type Kept struct {
@@ -216,7 +218,7 @@ type Directory struct {
 	// Former are processes that have ended, and whose data and promises a member still has.
 	Former []Former
 	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
-	Copies int
+	ReplicationFactor int
 	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
 	ClusterVersion uint32
 	// Takeovers are the last ones, the latest last.
@@ -320,10 +322,10 @@ func (d *Directory) Survives(n Number) bool { return len(d.InSync(n)) > 0 }
 // InSync returns the other members that have all of a member's data, and are up.
 func (d *Directory) InSync(n Number) (all []*Member) {
 	m := d.Member(n)
-	if m == nil || m.Copies[0].Member == 0 {
+	if m == nil || m.InSync[0].Member == 0 {
 		return nil
 	}
-	for _, c := range m.Copies {
+	for _, c := range m.InSync {
 		lacks := func(a Assignment) bool { return a.Owner == n && !a.In(c.Process) }
 		if by := d.Member(c.Member); by != nil && by.Process == c.Process && by.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
 			all = append(all, by)
@@ -334,7 +336,7 @@ func (d *Directory) InSync(n Number) (all []*Member) {
 
 // Spare returns how many members can be lost at least without any data: so many have copies of each shard, besides its owner.
 func (d *Directory) Spare() int {
-	least := MaxCopies - 1
+	least := MaxReplicationFactor - 1
 	for i := range d.Members {
 		n := d.Members[i].Number
 		if slices.ContainsFunc(d.Assignments, func(a Assignment) bool { return a.Owner == n }) {

@@ -68,7 +68,7 @@ func TestSurvives(t *testing.T) {
 		want   bool
 	}{
 		{"a copy", func(*Directory) {}, true},
-		{"none", func(d *Directory) { d.Members[0].Copies = [MaxCopies - 1]Copy{} }, false},
+		{"none", func(d *Directory) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
 		{"its process is another one by now", func(d *Directory) { d.Members[1].Process = 9 }, false},
 		{"it is down", func(d *Directory) { d.Members[1].State = Down }, false},
 		{"it leaves", func(d *Directory) { d.Members[1].State = Leaving }, true},
@@ -79,7 +79,7 @@ func TestSurvives(t *testing.T) {
 			Slots: Even(2), Members: []Member{{Number: 1, Process: 4, Standing: Standing{State: Down}}, {Number: 2, Process: 5}},
 			Assignments: []Assignment{{Owner: 2}, {Owner: 1}},
 		}
-		d.Members[0].Copies[0] = Copy{2, 5}
+		d.Members[0].InSync[0] = Replica{2, 5}
 		c.change(d)
 		if got := d.Survives(1); got != c.want {
 			t.Errorf("%s: %v", c.name, got)

@@ -16,7 +16,7 @@ import (
 // held returns how much the node has that tells a status, with its copies.
 func held(st *session.ClusterStatus) (keys int64, shards int) {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.CopiedBy, st.Self) {
+		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.InSync, st.Self) {
 			keys, shards = keys+n.Keys, shards+n.Shards
 		}
 	}

@@ -19,7 +19,7 @@ func TestPartnerOutOfReach(t *testing.T) {
 	leader, others := c.leads()
 	copiedBy := func(n *node) (names []string) {
 		st := leader.view()
-		for _, by := range memberOf(st, n.name).CopiedBy {
+		for _, by := range memberOf(st, n.name).InSync {
 			names = append(names, st.Node(by).Name)
 		}
 		return names

@@ -30,7 +30,7 @@ func TestNeighboursAreStopped(t *testing.T) {
 	c := keptTwice(t, 5, keys)
 	for _, partnerFirst := range []bool{false, true} {
 		st := c.nodes[0].view()
-		partner := st.Node(st.Node(st.Self).CopiedBy[0]).Name
+		partner := st.Node(st.Node(st.Self).InSync[0]).Name
 		at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == partner })
 		two := []*node{c.nodes[0], c.nodes[at]}
 		if partnerFirst {
@@ -82,7 +82,7 @@ func TestHeirIsStopped(t *testing.T) {
 	const keys = 1000
 	c := keptTwice(t, 5, keys)
 	st := c.nodes[0].view()
-	partner := st.Node(st.Node(st.Self).CopiedBy[0]).Name
+	partner := st.Node(st.Node(st.Self).InSync[0]).Name
 	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == partner })
 	c.nodes[0].kill()
 	c.nodes[at].terminate()

@@ -43,7 +43,7 @@ func (a *arbiter) found() {
 		}
 		n.p.follow(a.copyFor(n.number))
 		n.p.lease.Acked(n.p.beat(), a.d.Epoch)
-		if a.w.o.Copies || a.w.o.Whole {
+		if a.w.o.Replicated || a.w.o.Whole {
 			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
 			n.p.drive.found()
 		}
@@ -129,7 +129,7 @@ func (a *arbiter) heartbeat(p *process, seq uint64) {
 
 // join takes a node back whose process was started again: its shards are empty, but for what its disk has.
 func (a *arbiter) join(m *directory.Member, p *process) {
-	if a.w.o.Copies && m.Incarnation != 0 {
+	if a.w.o.Replicated && m.Incarnation != 0 {
 		a.takeOver(m) // whose last process has ended
 	}
 	a.w.trace("node %d joins again", p.number)
@@ -168,11 +168,11 @@ func (a *arbiter) tick() {
 			m.State, m.Since = directory.Down, a.w.now
 			a.changed()
 		}
-		if a.w.o.Copies && m.State == directory.Down && m.Incarnation != 0 {
+		if a.w.o.Replicated && m.State == directory.Down && m.Incarnation != 0 {
 			a.takeOver(m)
 		}
 	}
-	if a.w.o.Copies {
+	if a.w.o.Replicated {
 		a.assignReplicas()
 	}
 }

@@ -18,7 +18,7 @@ import (
 // is what the partner has. If the node is down the partner takes its shards over.
 
 // copied is what a process has to do with copies.
-type copied struct {
+type replicationState struct {
 	image    *disk.Memory // its log as its partner has it, nil: the process writes that still
 	deposed  bool         // another node has taken it over, so that nothing of it counts any more
 	taken    map[directory.Process]*coordinator.Remains
@@ -49,14 +49,14 @@ func (p *process) supersede() {
 func (a *arbiter) assignReplicas() {
 	changed := false
 	for i := range a.d.Members {
-		m, next := &a.d.Members[i], directory.Copy{}
+		m, next := &a.d.Members[i], directory.Replica{}
 		for k := 1; k < len(a.d.Members) && next.Member == 0; k++ {
 			if o := &a.d.Members[(i+k)%len(a.d.Members)]; o.State == directory.Up {
-				next = directory.Copy{Member: o.Number, Process: o.Process}
+				next = directory.Replica{Member: o.Number, Process: o.Process}
 			}
 		}
-		if m.State == directory.Up && m.Copies[0] != next {
-			m.Copies[0], changed = next, true
+		if m.State == directory.Up && m.InSync[0] != next {
+			m.InSync[0], changed = next, true
 		}
 	}
 	if changed {
@@ -66,8 +66,8 @@ func (a *arbiter) assignReplicas() {
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
 func (a *arbiter) takeOver(m *directory.Member) {
-	heir, was := a.d.Member(m.Copies[0].Member), a.run[m.Process]
-	if heir == nil || heir.State != directory.Up || heir.Process != m.Copies[0].Process || was == nil {
+	heir, was := a.d.Member(m.InSync[0].Member), a.run[m.Process]
+	if heir == nil || heir.State != directory.Up || heir.Process != m.InSync[0].Process || was == nil {
 		return
 	}
 	a.w.Stats.Takeovers++
@@ -92,7 +92,7 @@ func (a *arbiter) takeOver(m *directory.Member) {
 		former = append(former, f)
 	}
 	a.d.Former = former
-	m.Incarnation, m.Process, m.Copies = 0, a.nextProcess(), [directory.MaxCopies - 1]directory.Copy{}
+	m.Incarnation, m.Process, m.InSync = 0, a.nextProcess(), [directory.MaxReplicationFactor - 1]directory.Replica{}
 	a.changed()
 }
 

@@ -29,7 +29,7 @@ type storage struct {
 	waiting  []output
 	marks    *marks.Node // nil: there are no blackouts
 	drive    *drive      // nil: nothing is synced but for marks, and the disk never fails
-	copied
+	replicationState
 }
 
 // output waits for the log to be written up to a position.
@@ -137,7 +137,7 @@ func (s *storage) settle() {
 		ms = p.w.rng.Int64N(writeMost)
 	}
 	p.after(ms, func() {
-		if s.writes = false; p.deposed && !p.w.o.Whole || p.node.replaced && !p.w.o.Copies {
+		if s.writes = false; p.deposed && !p.w.o.Whole || p.node.replaced && !p.w.o.Replicated {
 			return
 		}
 		s.log.Pass()
@@ -167,10 +167,10 @@ const (
 
 // folder is the number of the node's folder, 0: it has no disk.
 func (s *storage) folder() uint64 {
-	if s.drive != nil && s.p.w.o.Copies { // each process has a new disk
+	if s.drive != nil && s.p.w.o.Replicated { // each process has a new disk
 		return s.p.incarnation<<16 | uint64(s.p.number)
 	}
-	if s.log == nil || s.p.w.o.Copies {
+	if s.log == nil || s.p.w.o.Replicated {
 		return 0
 	}
 	return uint64(s.p.number)

@@ -89,7 +89,7 @@ func (d *drive) start() {
 	if p.marks != nil {
 		p.marks.Catalog, p.marks.Poll = d, d.poll
 	}
-	if p.w.o.Copies {
+	if p.w.o.Replicated {
 		p.node.truth = nil
 	}
 	p.node.truth.cut(p.last())

@@ -18,7 +18,7 @@ var driveKinds = []worldKind{
 			DiskFaults{Policy: persist.Always, Fail: 0.005, Power: 0.6}, func(*Options) {})},
 	{"lost disks", 6, "Rounds Secured Takeovers NoRoom SlowSyncs Digests Fills Revived Moved",
 		driven(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
-			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Copies, o.Think = true, 600 })},
+			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
 	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
 		driven(Faults{Machines: Machines{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Double: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},

@@ -89,7 +89,7 @@ func (p *process) promoteFrom(of directory.Process) *replay.State {
 		links[o.at.Process] = holder{o.link}
 	}
 	var used []*replica
-	copies := func(of directory.Process) takeover.Copy {
+	copies := func(of directory.Process) takeover.Replica {
 		c := p.replicas[w.arbiter.run[of]]
 		if c == nil || c == r || c.ended {
 			return nil

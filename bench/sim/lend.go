@@ -111,7 +111,7 @@ func lentBy(d *directory.Directory, lender directory.Number) (all []directory.Ke
 func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 	d := p.env.Where.Load()
 	for _, m := range d.Members {
-		at, to := directory.Copy{Member: m.Number, Process: m.Process}, p.stream(m.Number)
+		at, to := directory.Replica{Member: m.Number, Process: m.Process}, p.stream(m.Number)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		switch guest := m.State == directory.Up && len(lentBy(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.partners[i].guest && !guest:
@@ -214,7 +214,7 @@ func (g *gift) tick(p *process) {
 		})
 	case g.step == recalling && w.now >= g.until: // after this entry a late one has no effect
 		g.until = w.now + askAgain
-		c.propose(p, catalog.NewCopyDrop(c.known(p, p.number), g.to.process(), false), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), g.to.process(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
 				g.over, g.until = r.Epoch, w.now+forever
 			}

@@ -16,7 +16,7 @@ type link struct {
 	there, back  pipe
 	broken       bool
 	begin        uint64   // the position from which on it brings the log
-	copy         *replica // nil: nothing has come yet
+	replica      *replica // nil: nothing has come yet
 	unanswered   int      // frames
 	questions    int      // that the partner has acknowledged, and not answered
 	since        int64    // of when they are without a sign of the partner
@@ -90,7 +90,7 @@ func (p *pipe) deliver() {
 }
 
 // choked tells whether the partner does not read the link, as it has too much to carry out.
-func (l *link) choked() bool { return l.copy != nil && l.copy.paused }
+func (l *link) choked() bool { return l.replica != nil && l.replica.paused }
 
 // silent tells whether the link is of no use any more.
 func (l *link) silent() bool {
@@ -110,7 +110,7 @@ func (l *link) exchange(f func(r *replica) func()) {
 			l.broken = true
 			return
 		}
-		answer := f(l.copy)
+		answer := f(l.replica)
 		l.back.put(func() {
 			l.unanswered, l.since = l.unanswered-1, l.from.w.now
 			answer()
@@ -121,8 +121,8 @@ func (l *link) exchange(f func(r *replica) func()) {
 // open begins the partner's copy anew, if nothing has come yet, and tells whether the partner takes more.
 func (l *link) open() bool {
 	before := l.to.replicas[l.from]
-	if l.copy != nil || before != nil && before.frozen {
-		return l.copy == before && !before.frozen
+	if l.replica != nil || before != nil && before.frozen {
+		return l.replica == before && !before.frozen
 	}
 	if awaits(l.to, l.from) { // the product's link would go on with the copy
 		return false
@@ -130,8 +130,8 @@ func (l *link) open() bool {
 	if before != nil {
 		before.end().Close()
 	}
-	l.copy = &replica{of: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.former(l.to.w)), position: l.begin}
-	l.to.replicas[l.from] = l.copy
+	l.replica = &replica{of: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.former(l.to.w)), position: l.begin}
+	l.to.replicas[l.from] = l.replica
 	return true
 }
 
@@ -209,7 +209,7 @@ func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
 	s := w.arbiter.real.state
 	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
 	was := w.arbiter.run[dead.Process]
-	if !dead.Copied(&heir.Member) {
+	if !dead.HasInSyncReplica(&heir.Member) {
 		w.fail("node %d takes over from %d, and has no copy in sync", heir.Number, dead.Number)
 	}
 	if was == nil {
@@ -228,7 +228,7 @@ func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
 func (w *World) checkInSyncReplicas() {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
-		for _, c := range m.Copies {
+		for _, c := range m.InSync {
 			owner, at := w.arbiter.run[m.Process], w.arbiter.run[c.Process]
 			if c.Member == 0 || at.dead {
 				continue

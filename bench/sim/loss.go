@@ -72,7 +72,7 @@ func (r *reference) exchange(index int, keys []stored) (had []stored) {
 // postpone is for a saga that commits as a participant was lost which never got its order, and counts as a yes. The others have kept their locks
 // until then, so its moment is just before that loss.
 func (w *World) postponeUntilLoss(o *op) {
-	if !o.unsure || w.o.Disks || w.o.Copies {
+	if !o.unsure || w.o.Disks || w.o.Replicated {
 		return
 	}
 	was := slices.Index(w.history, o.moment)

@@ -9,7 +9,7 @@ var memberKinds = []worldKind{
 	{"all three", 6, "Seconds Heirs Leaders Held Unshared Takeovers Broken Moved Pauses Cuts Panics", three(anything)},
 	{"twins", 6, "Twins Outlived Outlasted Takeovers Fenced Forgotten Moved Groups", func(seed uint64) Options {
 		o := whole(Faults{Members: Members{Twin: 0.2}, Move: 0.02, Double: 0.02, Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
-		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1
+		o.Replicated, o.Disks = seed%2 == 0, seed%2 == 1
 		if o.Disks { // where a node may fail at any time, and a cut costs no copy
 			o.Faults.Twin, o.Faults.Cut, o.Think = 0.03, 0.005, 200
 		}
@@ -31,7 +31,7 @@ var memberKinds = []worldKind{
 		f := anything
 		f.Jump = 0.1
 		o := whole(f)(seed)
-		o.Copies, o.Disks = seed%2 == 0, seed%2 == 1
+		o.Replicated, o.Disks = seed%2 == 0, seed%2 == 1
 		return o
 	}},
 	{"frozen", 6, "Freezes Stale Takeovers Fills Moved", whole(Faults{Members: Members{Freeze: 0.1}, Move: 0.05, Lag: 0.2, Slow: 0.02, Skew: 2000})},
@@ -73,7 +73,7 @@ func crowd(make func(seed uint64) Options) func(seed uint64) Options {
 
 // whole makes whole worlds with copies.
 func whole(f Faults) func(seed uint64) Options {
-	return with(cluster(f), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })
+	return with(cluster(f), func(o *Options) { o.Whole, o.Replicated, o.Think = true, true, 600 })
 }
 
 // three makes whole worlds with three copies, in which two nodes fail.

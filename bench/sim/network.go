@@ -199,7 +199,7 @@ func (n *node) watch() {
 // mayFail tells that no other node is in trouble: faults hit one node at a time, as data is
 // not replicated. With disks they hit any.
 func (n *node) mayFail() bool {
-	if n.disk != nil && !n.w.o.Copies {
+	if n.disk != nil && !n.w.o.Replicated {
 		return true
 	}
 	if n.w.o.Whole { // the next may fail as soon as the last one's shards have copies again

@@ -67,7 +67,7 @@ func (n *node) start() {
 			n.skew -= w.now - n.started // its clock shows what it did at the last start
 		}
 	}
-	if w.o.Copies {
+	if w.o.Replicated {
 		n.disk = disk.NewMemory()
 	}
 	n.started = w.now
@@ -108,7 +108,7 @@ func (n *node) start() {
 		p.settle() // also a node without shards has records: of the promises that it has taken over
 	})
 	p.every(moveTick, p.tickMoves)
-	if w.o.Whole && w.o.Copies {
+	if w.o.Whole && w.o.Replicated {
 		p.every(replicationTick, func() { p.tickReplication() })
 	}
 }
@@ -126,7 +126,7 @@ func (n *node) crash(ms int64) {
 	switch o := &n.w.o; {
 	case p.cut != nil:
 		p.forget(*p.cut)
-	case !(o.Whole && o.Copies) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
+	case !(o.Whole && o.Replicated) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
 		p.forget(end)
 	}
 	p.close()

@@ -32,7 +32,7 @@ const (
 // partner is another process that is to have a copy of this one's shards.
 type replicaSender struct {
 	p  *process
-	at directory.Copy
+	at directory.Replica
 	*link
 	log *changelog.Reader
 
@@ -57,10 +57,10 @@ func (p *process) tickReplication() {
 		return
 	}
 	d := p.env.Where.Load()
-	wanted, ready := placement.Replicas(d.Members, p.number, d.Copies-1), true
+	wanted, ready := placement.Replicas(d.Members, p.number, d.ReplicationFactor-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
-		at, to := directory.Copy{Member: n, Process: d.Member(n).Process}, p.stream(n)
+		at, to := directory.Replica{Member: n, Process: d.Member(n).Process}, p.stream(n)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
 			p.partners = append(p.partners, newReplicaSender(p, at, to.to))
@@ -82,7 +82,7 @@ func (p *process) tickReplication() {
 	p.tickGracefulRestart()
 }
 
-func newReplicaSender(p *process, at directory.Copy, to *process) *replicaSender {
+func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSender {
 	o := &replicaSender{p: p, at: at, link: newLink(p, to)}
 	o.log = p.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 		if !o.gates {
@@ -191,13 +191,13 @@ func (o *replicaSender) tell(all []directory.Kept) {
 	p, c := o.p, o.p.w.arbiter.real
 	me := c.known(p, p.number)
 	if o.until = p.w.now + askAgain; !o.inSync {
-		c.propose(p, catalog.NewCopyAdd(me, o.process(), all), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaAdd(me, o.process(), all), func(r catalog.Result) {
 			o.until, o.inSync = 0, o.inSync || r.Refused == catalog.Accepted
 		})
 		return
 	}
-	if d := p.env.Where.Load(); d.Copies > 2 && lacking(d, o.at) { // it is a holder until the others have them too
-		c.propose(p, catalog.NewCopyAdd(me, o.process(), all), nil)
+	if d := p.env.Where.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
+		c.propose(p, catalog.NewReplicaAdd(me, o.process(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
 		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
@@ -237,7 +237,7 @@ func (o *replicaSender) leave() {
 		o.end()
 	case p.w.now >= o.until:
 		o.until = p.w.now + askAgain
-		c.propose(p, catalog.NewCopyDrop(c.known(p, p.number), o.process(), false), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), o.process(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
 				o.end()
 			}

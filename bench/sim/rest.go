@@ -38,7 +38,7 @@ func (w *World) gracefulRestart() {
 	}
 	d := &w.arbiter.d
 	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
-	to := d.Member(x.from.number).Copies[0].Member
+	to := d.Member(x.from.number).InSync[0].Member
 	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Lender != 0 && a.Lender != a.Owner }); i >= 0 {
 		x.from, to, x.lent = w.nodes[d.Assignments[i].Owner].p, d.Assignments[i].Lender, false
 	}

@@ -111,11 +111,11 @@ func (d *double) strike() {
 }
 
 // copiesWanted is how many processes are to have each shard's data.
-func (o *Options) copiesWanted() int {
+func (o *Options) replicationFactor() int {
 	switch {
 	case o.Faults.Second > 0:
 		return 3
-	case o.Copies:
+	case o.Replicated:
 		return 2
 	}
 	return 1
@@ -124,15 +124,15 @@ func (o *Options) copiesWanted() int {
 // inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
 // after a failure, an heir may have no holder: see ARCHITECTURE.md.
 func inRing(d *directory.Directory, m *directory.Member) bool {
-	if d.Copies < 3 {
-		return m.Copies[0].Member != 0
+	if d.ReplicationFactor < 3 {
+		return m.InSync[0].Member != 0
 	}
-	wanted := placement.Replicas(d.Members, m.Number, d.Copies-1)
-	return m.Copies[d.Copies-1].Member == 0 && len(wanted) == d.Copies-1 &&
-		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) })
+	wanted := placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1)
+	return m.InSync[d.ReplicationFactor-1].Member == 0 && len(wanted) == d.ReplicationFactor-1 &&
+		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.HasInSyncReplica(d.Member(n)) })
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
-func lacking(d *directory.Directory, at directory.Copy) bool {
+func lacking(d *directory.Directory, at directory.Replica) bool {
 	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == d.Self && !a.In(at.Process) })
 }

@@ -49,7 +49,7 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 		s.heed()
 		w.spoiled(s, assigned.Epoch)
 	} else if assigned.Epoch > 1 && w.now > startTime {
-		if w.o.Copies {
+		if w.o.Replicated {
 			w.fail("shard %d is lost", s.index)
 		}
 		w.lost(s.index)

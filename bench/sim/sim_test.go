@@ -60,13 +60,13 @@ var worldKinds = slices.Concat([]worldKind{
 	{"all disks", 6, "Crashes Restarts Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
 		with(cluster(anything), func(o *Options) { o.Disks = true })},
 	{"copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies = true })},
+		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
 	{"all copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Copies = true })},
+		with(cluster(anything), func(o *Options) { o.Replicated = true })},
 	{"rests", 6, "Lent Returned Restarts Takeovers Blocked Groups Workspaces",
-		with(cluster(Faults{Rest: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies, o.Think = true, 800 })},
+		with(cluster(Faults{Rest: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
 	{"all rests", 6, "Lent Restarts Takeovers Revived Moved Groups Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Copies, o.Faults.Rest = true, 0.3 })},
+		with(cluster(anything), func(o *Options) { o.Replicated, o.Faults.Rest = true, 0.3 })},
 	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.Brief, o.Think = true, 20
@@ -75,11 +75,11 @@ var worldKinds = slices.Concat([]worldKind{
 	{"slices", 6, "Crashes Restarts Moves Moved Doubled Slowed Groups", with(cluster(
 		Faults{Double: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
 	{"sliced copies", 6, "Crashes Restarts Takeovers Moved Groups",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Copies, o.Slices = true, true })},
+		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Slices = true, true })},
 	{"whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Revived Forgotten Moved Groups",
-		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })},
+		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Whole, o.Replicated, o.Think = true, true, 600 })},
 	{"all whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Moved Groups Pauses Cuts Panics Downs Ups",
-		with(cluster(anything), func(o *Options) { o.Whole, o.Copies, o.Think = true, true, 600 })},
+		with(cluster(anything), func(o *Options) { o.Whole, o.Replicated, o.Think = true, true, 600 })},
 	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
 		with(cluster(anything), func(o *Options) { o.Whole, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
@@ -211,9 +211,9 @@ var arrows = []struct {
 	{"node with a disk for good", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.DownFor, o.Disks, o.Patience = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
-	{"node with a copy", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Copies = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
+	{"node with a copy", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
 	{"node with a copy for good", func(o *Options, at int) {
-		o.CrashAt, o.CrashNode, o.DownFor, o.Copies, o.Patience = at, true, forever, true, 15_000
+		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated, o.Patience = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
 	{"all nodes", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.CrashAll, o.DownFor, o.Disks = at, true, true, 1000, true

@@ -47,7 +47,7 @@ func (w *World) startDuplicate() {
 
 // retire ends an old process, once that loses nothing.
 func (n *node) retire() {
-	if p := n.p; p != nil && n.w.o.Copies && !p.deposed && !p.mayStop() {
+	if p := n.p; p != nil && n.w.o.Replicated && !p.deposed && !p.mayStop() {
 		n.w.after(faultTick, func() { n.retire() })
 		return
 	}

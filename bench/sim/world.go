@@ -58,7 +58,7 @@ type Options struct {
 	// Disks: nodes keep their data on disks, and any number of them may crash.
 	Disks bool
 	// Copies: each node has a partner with all of its log, and one node fails at a time.
-	Copies bool
+	Replicated bool
 	// Whole: the catalog is the product's and its leader fails (catalog.go), and copies are made over links (partner.go).
 	Whole bool
 	// Brief makes most calls on keys that end after a while.
@@ -250,7 +250,7 @@ func NewWorld(o Options) *World {
 		if o.Whole && o.Faults.Skew > 0 {
 			w.nodes[i].haste = w.between(-maxHaste, maxHaste)
 		}
-		if o.Disks || o.Copies {
+		if o.Disks || o.Replicated {
 			w.nodes[i].disk = disk.NewMemory()
 		}
 		w.nodes[i].start()
@@ -363,7 +363,7 @@ func (w *World) soothe() {
 
 // healed tells that all nodes serve, and that all shards have their copies.
 func (w *World) healed() bool {
-	return (!w.o.Copies || w.fullyReplicated()) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
+	return (!w.o.Replicated || w.fullyReplicated()) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
 // agreed tells that all nodes serve under the same directory and have streams.

@@ -74,13 +74,13 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		}
 		return "\t" + dash(text)
 	}
-	copies := func(text string) string {
-		if st.Copies < 2 {
+	replicas := func(text string) string {
+		if st.ReplicationFactor < 2 {
 			return ""
 		}
 		return "\t" + dash(text)
 	}
-	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), copies("COPIES AT"))
+	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("COPIES AT"))
 	for _, n := range inOrder(st.Nodes) {
 		state := nodeState(n, now)
 		if n.State == directory.Down.String() || n.State == session.Unreachable {
@@ -98,14 +98,14 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", answers"
 		}
-		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, count(n.Keys), copies(copiesAt(st, n)), state)
+		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, count(n.Keys), replicas(replicaList(st, n)), state)
 	}
 }
 
 // copiesAt names the nodes that have a copy of a node's keys, and those that are being given one.
-func copiesAt(st *session.ClusterStatus, n *session.NodeStatus) string {
+func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var names []string
-	for _, at := range n.CopiedBy {
+	for _, at := range n.InSync {
 		names = append(names, nameOf(st, at))
 	}
 	until := ""
@@ -207,13 +207,13 @@ func bar(m *session.MoveStatus) string {
 const shardsApart = 32
 
 func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
-	copies := func(text string) string {
-		if st.Copies < 2 {
+	replicas := func(text string) string {
+		if st.ReplicationFactor < 2 {
 			return ""
 		}
 		return "\t" + dash(text)
 	}
-	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", copies("COPIES AT"))
+	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicas("COPIES AT"))
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
@@ -229,7 +229,7 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 			shards += "-" + strconv.Itoa(last.Shard)
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n", shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Owner),
-			copies(shardCopies(st, first)), epoch, count(keys), shardState(st, first, now))
+			replicas(shardReplicas(st, first)), epoch, count(keys), shardState(st, first, now))
 	}
 }
 
@@ -238,17 +238,17 @@ func alike(a, b *session.ShardStatus) bool {
 }
 
 // shardCopies names the nodes that have a copy of a shard. One that was just taken over is being copied to them.
-func shardCopies(st *session.ClusterStatus, s *session.ShardStatus) string {
+func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 	n := st.Node(s.Owner)
 	switch {
 	case n == nil:
 		return ""
 	case !s.Bare:
-		return copiesAt(st, n)
+		return replicaList(st, n)
 	}
 	coming := *n
-	coming.CopiedBy, coming.FilledAt = nil, slices.Concat(n.CopiedBy, n.FilledAt)
-	return copiesAt(st, &coming)
+	coming.InSync, coming.FilledAt = nil, slices.Concat(n.InSync, n.FilledAt)
+	return replicaList(st, &coming)
 }
 
 func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time) string {

@@ -107,8 +107,8 @@ func TestStatusOfKept(t *testing.T) {
 // TestStatusOfCopies: who looks sees where copies are, what was taken over, and what has no copy yet.
 func TestStatusOfCopies(t *testing.T) {
 	st := threeNodes()
-	st.Copies = 2
-	st.Nodes[0].CopiedBy, st.Nodes[1].FilledAt = []directory.Number{2}, []directory.Number{1}
+	st.ReplicationFactor = 2
+	st.Nodes[0].InSync, st.Nodes[1].FilledAt = []directory.Number{2}, []directory.Number{1}
 	st.Shards[1].Bare = true
 	st.Takeovers = []session.TakeoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, Silent: 2600, Shards: 1},

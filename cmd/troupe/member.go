@@ -38,8 +38,8 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Zone, "zone", "", "where the node is, a `name` of a rack or a data centre; shards are spread over zones")
 	f.IntVar(&m.shards, "shards", gateway.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
 		"no more nodes than that can have keys; with --bootstrap-expect the default is at least four for each node")
-	f.IntVar(&m.Copies, "copies", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
-		"CONFIG SET copies changes it", directory.MaxCopies, directory.DefaultCopies))
+	f.IntVar(&m.ReplicationFactor, "copies", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
+		"CONFIG SET copies changes it", directory.MaxReplicationFactor, directory.DefaultReplicationFactor))
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
 		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")

@@ -20,7 +20,7 @@ func (m *memberFlags) alone() error {
 	if m.Witness {
 		return errors.New("--isolated: leave out --witness, which is for the nodes of a cluster, or --isolated")
 	}
-	if m.Copies > 1 {
+	if m.ReplicationFactor > 1 {
 		return errors.New("--isolated: leave out --copies, which are at other nodes, or --isolated")
 	}
 	return nil
@@ -28,8 +28,8 @@ func (m *memberFlags) alone() error {
 
 // check tells which flags do not go together, or have a value that cannot be.
 func (m *memberFlags) check() error {
-	if m.Copies < 0 || m.Copies > directory.MaxCopies {
-		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.Copies, directory.MaxCopies)
+	if m.ReplicationFactor < 0 || m.ReplicationFactor > directory.MaxReplicationFactor {
+		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.ReplicationFactor, directory.MaxReplicationFactor)
 	}
 	for _, n := range []struct{ flag, name string }{{"name", m.Name}, {"cluster", m.Cluster}, {"zone", m.Zone}} {
 		if n.name != "" && !membership.IsName(n.name) {

@@ -85,9 +85,9 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Balance:
 		return s.balance(c.Balance)
 	case *troupev1.CatalogEntry_CopyAdd:
-		return s.copyAdd(c.CopyAdd)
+		return s.applyReplicaAdd(c.CopyAdd)
 	case *troupev1.CatalogEntry_CopyDrop:
-		return s.copyDrop(c.CopyDrop)
+		return s.applyReplicaDrop(c.CopyDrop)
 	case *troupev1.CatalogEntry_Covered:
 		return s.covered(c.Covered)
 	case *troupev1.CatalogEntry_TakeOver:

@@ -43,14 +43,14 @@ func (s *State) checkMembers() error {
 			return fmt.Errorf("member %d: its identity is another's", m.Number)
 		case m.Process == 0 || processes[m.Process]:
 			return fmt.Errorf("member %d: its process has the number of another's, or none", m.Number)
-		case m.copied > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.Owned(m.Number) > 0):
+		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.Owned(m.Number) > 0):
 			return fmt.Errorf("member %d: it has no process, or the change of its copies is to come", m.Number)
 		case m.turned > s.epoch || len(m.past) > pastIncarnations || slices.Contains(m.past, m.Incarnation):
 			return fmt.Errorf("member %d: its incarnation or state makes no sense", m.Number)
 		}
 		ids[m.ID], rafts[m.RaftID], processes[m.Process] = true, true, true
 	}
-	if err := s.checkCopies(); err != nil {
+	if err := s.checkReplicas(); err != nil {
 		return err
 	}
 	for _, f := range s.former {
@@ -63,17 +63,17 @@ func (s *State) checkMembers() error {
 }
 
 // checkCopies: each copy is at a present process of another member, and no two are at one.
-func (s *State) checkCopies() error {
+func (s *State) checkReplicas() error {
 	for i := range s.members {
 		m, ended := &s.members[i], false
-		for at, c := range m.Copies {
-			if c == (directory.Copy{}) {
+		for at, c := range m.InSync {
+			if c == (directory.Replica{}) {
 				ended = true
 				continue
 			}
 			switch by := s.ByNumber(c.Member); {
 			case ended || by == nil || by == m || by.Process != c.Process || by.Incarnation == 0 || by.Witness ||
-				slices.Contains(m.Copies[:at], c):
+				slices.Contains(m.InSync[:at], c):
 				return fmt.Errorf("member %d: the copy at %d makes no sense", m.Number, c.Member)
 			}
 		}

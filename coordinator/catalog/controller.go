@@ -29,7 +29,7 @@ const (
 
 const (
 	// CopiesPatience is how many milliseconds a move waits for its target's copies: see LessSafe.
-	CopiesPatience = 5000
+	ReplicaWaitTimeout = 5000
 	// MaxVoters keeps the quorum small. With five, two may fail.
 	MaxVoters = 5
 	// MaxMoves is how many shards move at once. More would take more time from clients, and not end sooner.

@@ -10,14 +10,14 @@ import (
 
 // partners are those who get a process's log, and what it has of others' logs. Both end with the process.
 type partners struct {
-	theirs  map[directory.Copy]*partner
+	theirs  map[directory.Replica]*partner
 	standby map[directory.Process]*standby
 	asleep  int64 // until when it does nothing, and does not know of it
 	heard   int64 // its last heartbeat
 }
 
 func newPartners() partners {
-	return partners{theirs: map[directory.Copy]*partner{}, standby: map[directory.Process]*standby{}}
+	return partners{theirs: map[directory.Replica]*partner{}, standby: map[directory.Process]*standby{}}
 }
 
 // standby is what a process has of another one's log.
@@ -103,7 +103,7 @@ func (w *clusterWorld) share(before []directory.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
 		heir := w.s.ByNumber(now.Owner)
-		for _, c := range heir.Copies {
+		for _, c := range heir.InSync {
 			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.Process) {
 				(&partner{to: to}).standby(heir.Process).data[i] = to.partners.standby[now.Taken].get(i, &was)
 				if p := w.of(heir.Number); p != nil && p.theirs[c] != nil {
@@ -120,17 +120,17 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 	for _, m := range w.s.Members() {
 		all = append(all, m.Member)
 	}
-	wanted, ready := map[directory.Copy]bool{}, true
-	for _, n := range placement.Replicas(all, m.Number, w.s.Copies()-1) {
+	wanted, ready := map[directory.Replica]bool{}, true
+	for _, n := range placement.Replicas(all, m.Number, w.s.ReplicationFactor()-1) {
 		other, to := w.s.ByNumber(n), w.of(n)
-		at := directory.Copy{Member: n, Process: other.Process}
+		at := directory.Replica{Member: n, Process: other.Process}
 		if wanted[at] = true; p.theirs[at] == nil && to != nil {
 			delete(to.partners.standby, m.Process) // from an earlier link
 			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, has: map[int]uint64{}}
 		}
-		ready = ready && m.Copied(&other.Member)
+		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Copy) int { return int(a.Process) - int(b.Process) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.Process) - int(b.Process) }) {
 		t := p.theirs[at]
 		now := w.s.ByNumber(at.Member)
 		if now == nil || now.Process != at.Process {
@@ -141,7 +141,7 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 		case t.leaves && !t.gate:
 			delete(p.theirs, at)
 		case t.leaves:
-			w.ask(NewCopyDrop(m, now.process(), false), func(r Result) {
+			w.ask(NewReplicaDrop(m, now.process(), false), func(r Result) {
 				if r.Refused == Accepted && p.theirs[at] == t {
 					delete(p.theirs, at)
 				}
@@ -157,7 +157,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 	var has, bare []directory.Kept
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
-		if _, came := p.brought[now.MoveID]; came && now.To == m.Number && !m.Copied(&to.Member) {
+		if _, came := p.brought[now.MoveID]; came && now.To == m.Number && !m.HasInSyncReplica(&to.Member) {
 			if _, whole := t.standby(m.Process).arriving[now.MoveID]; !whole {
 				return // it waits for the end of the move
 			}
@@ -170,16 +170,16 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 		k := directory.Kept{Shard: i, Epoch: now.Epoch}
 		has = append(has, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
-		for _, at := range m.Copies {
+		for _, at := range m.InSync {
 			everywhere = everywhere && (at.Member == 0 || p.theirs[at] != nil && p.theirs[at].has[i] == now.Epoch)
 		}
 		if now.Bare && everywhere {
 			bare = append(bare, k)
 		}
 	}
-	if !m.Copied(&to.Member) {
+	if !m.HasInSyncReplica(&to.Member) {
 		t.gate = true
-		w.ask(NewCopyAdd(m, to.process(), has), nil)
+		w.ask(NewReplicaAdd(m, to.process(), has), nil)
 	} else if len(bare) > 0 {
 		w.ask(NewCovered(m, bare), nil)
 	}
@@ -220,7 +220,7 @@ func (w *clusterWorld) checkCopies() {
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
 		owner := w.s.ByNumber(at.Owner)
-		for _, c := range owner.Copies {
+		for _, c := range owner.InSync {
 			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).Process == c.Process && at.In(c.Process) {
 				if data := to.partners.standby[owner.Process].get(i, &at); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Owner, i, data, w.written[i], at)

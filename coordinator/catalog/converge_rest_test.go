@@ -33,10 +33,10 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 			own = append(own, i)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Copy) int { return int(a.Process) - int(b.Process) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.Process) - int(b.Process) }) {
 		t := p.theirs[at]
 		has := func(i int) bool { return t.has[i] == w.s.Assignment(i).Epoch }
-		if to := w.s.ByNumber(at.Member); to != nil && m.Copied(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !has(i) }) && len(own) > 0 {
+		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !has(i) }) && len(own) > 0 {
 			w.hand(p, m, t.to, own, true)
 			return
 		}
@@ -72,7 +72,7 @@ func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, le
 		case r.Refused == Accepted:
 			p.handing = nil
 		case r.Refused != StaleEpoch:
-			w.ask(NewCopyDrop(me, other.process(), false), func(r Result) {
+			w.ask(NewReplicaDrop(me, other.process(), false), func(r Result) {
 				if r.Refused == Accepted && p.handing == to { // no late entry has an effect
 					p.handing = nil
 					clear(p.sealed)

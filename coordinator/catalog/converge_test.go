@@ -458,10 +458,10 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		owned := w.s.Owned(m.Number)
 		least, most = min(least, owned), max(most, owned)
 		copies := 0
-		for _, c := range m.Copies {
+		for _, c := range m.InSync {
 			copies += truth(c.Member != 0)
 		}
-		if copies != min(w.s.Copies(), keep)-1 {
+		if copies != min(w.s.ReplicationFactor(), keep)-1 {
 			t.Errorf("seed %d: member %d has %d copies", seed, m.Number, copies)
 		}
 	}
@@ -472,7 +472,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		if w.s.Assignment(i).To != 0 {
 			t.Errorf("seed %d: shard %d still moves", seed, i)
 		}
-		if w.s.Assignment(i).Bare && w.s.Copies() > 1 && keep > 1 {
+		if w.s.Assignment(i).Bare && w.s.ReplicationFactor() > 1 && keep > 1 {
 			t.Errorf("seed %d: shard %d is in no copy", seed, i)
 		}
 	}

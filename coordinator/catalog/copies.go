@@ -25,18 +25,18 @@ func (p Process) encode() *troupev1.CatalogProcess {
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
-func NewCopyAdd(m *Member, by Process, shards []directory.Kept) *Entry {
+func NewReplicaAdd(m *Member, by Process, shards []directory.Kept) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
-		Owner: m.process().encode(), Copy: by.encode(), Copied: m.copied, Shards: encodeKept(shards),
+		Owner: m.process().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Shards: encodeKept(shards),
 	}}}
 }
 
 // NewCopyDrop says that the process by may not have all of the log of m's any more. m's process must wait for it until the
 // entry is known to be carried out. From then on no earlier NewCopyAdd has an effect. alone: m reaches no other member,
 // so the leader may refuse it, see Sick.
-func NewCopyDrop(m *Member, by Process, alone bool) *Entry {
+func NewReplicaDrop(m *Member, by Process, alone bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyDrop{CopyDrop: &troupev1.CatalogCopyDrop{
-		Owner: m.process().encode(), Copy: by.encode(), Copied: m.copied, Alone: alone,
+		Owner: m.process().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Alone: alone,
 	}}}
 }
 
@@ -44,7 +44,7 @@ func NewCopyDrop(m *Member, by Process, alone bool) *Entry {
 // no effect once the copies have changed that m has here.
 func NewCovered(m *Member, shards []directory.Kept) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
-		Owner: m.process().encode(), Shards: encodeKept(shards), Copied: m.copied,
+		Owner: m.process().encode(), Shards: encodeKept(shards), Copied: m.inSyncVersion,
 	}}}
 }
 
@@ -58,13 +58,13 @@ func NewTakeOver(m, heir *Member, ended bool, keys []Keys, at int64) *Entry {
 }
 
 // Copies returns how many processes are to have each shard's data, the owner's included.
-func (s *State) Copies() int {
+func (s *State) ReplicationFactor() int {
 	text, _ := s.Setting("copies")
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return directory.DefaultCopies
+		return directory.DefaultReplicationFactor
 	}
-	return min(max(n, 1), directory.MaxCopies)
+	return min(max(n, 1), directory.MaxReplicationFactor)
 }
 
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
@@ -72,7 +72,7 @@ func (s *State) Copies() int {
 // that do not leave, then those whose own copies have m's log too, then the next in the ring.
 func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
 	var best []int
-	for _, c := range m.Copies {
+	for _, c := range m.InSync {
 		by := s.ByNumber(c.Member)
 		if by == nil || by.Process != c.Process || by.State == directory.Down || fit != nil && !fit(by) {
 			continue
@@ -85,24 +85,24 @@ func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole boo
 }
 
 // copyAdd takes a copy into those of its owner that may take over.
-func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
+func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 	owner, refused := s.is(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
 	}
 	by, refused := s.is(e.GetCopy())
-	free := slices.Index(owner.Copies[:], directory.Copy{})
+	free := slices.Index(owner.InSync[:], directory.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.copied:
+	case e.GetCopied() != owner.inSyncVersion:
 		return refuse(StaleEpoch)
 	case owner == by || by.State == directory.Down || by.Witness:
 		return refuse(UnfitTarget)
-	case owner.Copied(&by.Member):
+	case owner.HasInSyncReplica(&by.Member):
 		return Result{Changed: s.addSurvivingReplica(owner, by.Process, s.have(owner, e.GetShards()))}
 	case free < 0:
-		return refuse(TooManyCopies)
+		return refuse(TooManyReplicas)
 	}
 	has := s.have(owner, e.GetShards())
 	for i := range s.shards {
@@ -113,8 +113,8 @@ func (s *State) copyAdd(e *troupev1.CatalogCopyAdd) Result {
 	for i := range has {
 		s.shards[i].Bare = s.shards[i].Bare && free > 0 // else this is the only copy
 	}
-	owner.Copies[free] = directory.Copy{Member: by.Number, Process: by.Process}
-	owner.copied, owner.Stale = s.applied, without(owner.Stale, by.Number)
+	owner.InSync[free] = directory.Replica{Member: by.Number, Process: by.Process}
+	owner.inSyncVersion, owner.Stale = s.applied, without(owner.Stale, by.Number)
 	s.releaseStale(owner)
 	s.addSurvivingReplica(owner, by.Process, has)
 	return changed()
@@ -133,47 +133,47 @@ func (s *State) have(owner *Member, shards []*troupev1.CatalogKept) map[int]bool
 
 // copyDrop removes a copy. It is a change even if the copy is not there, so that an entry that adds it, and is still under
 // way, has no effect.
-func (s *State) copyDrop(e *troupev1.CatalogCopyDrop) Result {
+func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 	owner, refused := s.is(e.GetOwner())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.copied:
+	case e.GetCopied() != owner.inSyncVersion:
 		return refuse(StaleEpoch)
 	case owner.Rewind != 0: // what it has done since the mark must not be acknowledged
 		return refuse(RewindFirst)
 	}
 	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
-		wasInSync := owner.Copied(&by.Member)
+		wasInSync := owner.HasInSyncReplica(&by.Member)
 		keptStale := owner.Stale
-		owner.dropCopies(by.Number)
+		owner.dropReplicaOn(by.Number)
 		switch {
 		case !e.GetRetained():
 		case wasInSync:
-			owner.addStale(directory.Copy{Member: by.Number, Process: by.Process})
+			owner.addStale(directory.Replica{Member: by.Number, Process: by.Process})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
 			owner.Stale = keptStale
 		}
 		s.releaseStale(owner)
 	}
-	owner.copied, owner.StoredAt = s.applied, 0
+	owner.inSyncVersion, owner.StoredAt = s.applied, 0
 	return changed()
 }
 
 // copiedAtAll tells whether there is a copy of the log of m's process.
-func (m *Member) copiedAtAll() bool { return m.Copies[0].Member != 0 }
+func (m *Member) hasReplicas() bool { return m.InSync[0].Member != 0 }
 
 // copyCount returns how many copies the log of m's process has.
-func (m *Member) copyCount() int {
-	return slices.Index(append(m.Copies[:], directory.Copy{}), directory.Copy{})
+func (m *Member) inSyncCount() int {
+	return slices.Index(append(m.InSync[:], directory.Replica{}), directory.Replica{})
 }
 
 // dropCopies removes the copy that a member has.
-func (m *Member) dropCopies(by directory.Number) {
+func (m *Member) dropReplicaOn(by directory.Number) {
 	if m.StoredAt == by {
 		m.StoredAt = 0
 	}
-	m.Copies, m.Stale = without(m.Copies, by), without(m.Stale, by)
+	m.InSync, m.Stale = without(m.InSync, by), without(m.Stale, by)
 }
 
 // covered notes that shards are in all copies of their owner's log.
@@ -182,7 +182,7 @@ func (s *State) covered(e *troupev1.CatalogCovered) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.copied:
+	case e.GetCopied() != owner.inSyncVersion:
 		return refuse(StaleEpoch)
 	}
 	r := same()
@@ -204,7 +204,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !dead.Copied(&heir.Member) && dead.StoredAt != heir.Number
+	stale := !dead.HasInSyncReplica(&heir.Member) && dead.StoredAt != heir.Number
 	switch {
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
@@ -301,9 +301,9 @@ func (s *State) end(m *Member) {
 		m.past = append(slices.Clone(m.past), m.Incarnation)
 		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
 	}
-	m.Copies, m.copied = [len(m.Copies)]directory.Copy{}, s.applied
+	m.InSync, m.inSyncVersion = [len(m.InSync)]directory.Replica{}, s.applied
 	m.StoredAt, m.Rewind, m.Stale = 0, 0, replicaSet{}
-	s.dropCopies(m.Number)
+	s.dropReplicasOn(m.Number)
 }
 
 // Deposed tells whether another member has taken over from a process, and its own member has no process since; or

@@ -16,7 +16,7 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 		for i := range s.Shards() {
 			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
-		if err := apply(NewCopyAdd(owner, s.ByID(id(pair[1:])).process(), has)).Err(); err != nil {
+		if err := apply(NewReplicaAdd(owner, s.ByID(id(pair[1:])).process(), has)).Err(); err != nil {
 			t.Fatal(pair, err)
 		}
 	}
@@ -141,9 +141,9 @@ func TestSick(t *testing.T) {
 // TestWantedCopies: the setting is clamped to the supported range.
 func TestWantedCopies(t *testing.T) {
 	s, apply := founded(t, 1, "a")
-	for value, want := range map[string]int{"": directory.DefaultCopies, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
+	for value, want := range map[string]int{"": directory.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
 		apply(NewSettings("copies", value))
-		if got := s.Copies(); got != want {
+		if got := s.ReplicationFactor(); got != want {
 			t.Errorf("%q: %d copies", value, got)
 		}
 	}

@@ -11,12 +11,12 @@ import (
 // With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
 // without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
 
-type holders = [directory.MaxCopies - 1]directory.Process
+type holders = [directory.MaxReplicationFactor - 1]directory.Process
 
 // shared returns the holders of a shard that heir takes over.
 func (s *State) survivingReplicas(p *shard, dead, heir *Member) (all holders) {
-	for i, c := range heir.Copies {
-		if slices.Contains(dead.Copies[:], c) && p.In(c.Process) {
+	for i, c := range heir.InSync {
+		if slices.Contains(dead.InSync[:], c) && p.In(c.Process) {
 			all[i] = c.Process
 		}
 	}
@@ -42,8 +42,8 @@ func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
 		for at, by := range p.Holders {
-			is := func(c directory.Copy) bool { return c.Process == by }
-			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Owner).Copies[:], is)) {
+			is := func(c directory.Replica) bool { return c.Process == by }
+			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Owner).InSync[:], is)) {
 				p.Holders[at] = 0
 			}
 		}
@@ -66,10 +66,10 @@ func (s *State) promotionCost(m, by *Member) []int {
 	if by.Leaving {
 		leaves = 1
 	}
-	for _, c := range m.Copies {
+	for _, c := range m.InSync {
 		switch {
 		case c.Member == 0:
-		case slices.Contains(by.Copies[:], c):
+		case slices.Contains(by.InSync[:], c):
 			holders++
 		default:
 			apart++

@@ -64,7 +64,7 @@ func (s *State) remove(m *Member) {
 	}
 	s.clearPreferredPrimary(n)
 	s.dropFormer(n)
-	s.dropCopies(n)
+	s.dropReplicasOn(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }
 
@@ -96,7 +96,7 @@ func (s *State) forget(e *troupev1.CatalogForget) Result {
 	for i := range s.shards {
 		if s.shards[i].Owner == m.Number {
 			s.shards[i].Owner = owners[i]
-			s.shards[i].Bare = s.ByNumber(owners[i]).copiedAtAll() // the copies do not know yet that it is empty
+			s.shards[i].Bare = s.ByNumber(owners[i]).hasReplicas() // the copies do not know yet that it is empty
 		}
 	}
 	s.remove(m)

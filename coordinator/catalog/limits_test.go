@@ -23,13 +23,13 @@ func TestTheFullestCatalogFits(t *testing.T) {
 		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), cluster: long(MaxText),
 		library: library{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
-	copies := [directory.MaxCopies - 1]directory.Copy{}
+	copies := [directory.MaxReplicationFactor - 1]directory.Replica{}
 	for i := range copies {
-		copies[i] = directory.Copy{Member: MaxMembers, Process: directory.MaxProcess}
+		copies[i] = directory.Replica{Member: MaxMembers, Process: directory.MaxProcess}
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
-			RaftID: math.MaxUint64, Leaving: true, turned: math.MaxUint64, copied: math.MaxUint64,
+			RaftID: math.MaxUint64, Leaving: true, turned: math.MaxUint64, inSyncVersion: math.MaxUint64,
 			past: slices.Repeat([]uint64{math.MaxUint64}, pastIncarnations),
 			Member: directory.Member{
 				Number: directory.Number(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
@@ -37,7 +37,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 				Endpoints: directory.Endpoints{SlotsPort: 65535, Announced: directory.Announced{
 					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, SlotsPort: 65535, TLSPort: 65535,
 				}},
-				Standing: directory.Standing{State: directory.Down, Since: math.MaxInt64}, Copies: copies,
+				Standing: directory.Standing{State: directory.Down, Since: math.MaxInt64}, InSync: copies,
 			},
 		})
 	}

@@ -167,7 +167,7 @@ func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.Process) boo
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.Copied(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.Process) {
+		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.Process) {
 			owners = append(owners, o)
 		}
 	}

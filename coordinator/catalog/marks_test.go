@@ -17,8 +17,8 @@ func TestHeirOfAnHeir(t *testing.T) {
 			t.Fatalf("the heir is %d", heir.Number)
 		}
 		if apply(NewTakeOver(a, b, true, nil, 1)); dropped {
-			apply(NewCopyDrop(b, c.process(), false))
-			apply(NewCopyAdd(b, c.process(), nil))
+			apply(NewReplicaDrop(b, c.process(), false))
+			apply(NewReplicaAdd(b, c.process(), nil))
 		}
 		if heir, whole := s.Heir(b, nil); whole == dropped || whole && heir != c {
 			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, heir.Number, whole)

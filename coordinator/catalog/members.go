@@ -102,12 +102,12 @@ func (s *State) nextProcess() directory.Process {
 // rejoin makes a member one again. In another incarnation its moves have ended, and its shards are empty but for
 // those whose data is on its disk. Its last process must be down, or have ended, as else both would serve.
 func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
-	now.Number, now.past, now.copied = m.Number, m.past, m.copied
+	now.Number, now.past, now.inSyncVersion = m.Number, m.past, m.inSyncVersion
 	if now.Incarnation == m.Incarnation {
 		if now.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // a process does not lose its log
 		}
-		now.Standing, now.Leaving, now.turned, now.Process, now.Copies = m.Standing, m.Leaving, m.turned, m.Process, m.Copies
+		now.Standing, now.Leaving, now.turned, now.Process, now.InSync = m.Standing, m.Leaving, m.turned, m.Process, m.InSync
 		if now.Stale = m.Stale; now.Member == m.Member {
 			return Result{Number: m.Number}
 		}
@@ -153,7 +153,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	for _, o := range owners {
 		o.StoredAt = m.Number
 	}
-	now.Process, now.past, now.copied = s.nextProcess(), m.past, m.copied
+	now.Process, now.past, now.inSyncVersion = s.nextProcess(), m.past, m.inSyncVersion
 	*m = now
 	return Result{Changed: true, Number: m.Number}
 }

@@ -72,6 +72,6 @@ func (s *State) moveAbort(e *troupev1.CatalogMoveAbort) Result {
 
 // LessSafe tells whether a shard of from would have fewer copies at to, which does not have all of its own yet.
 func (s *State) MoveReducesReplication(from, to *Member) bool {
-	wanted := len(placement.Replicas(s.topologyMembers(), to.Number, s.Copies()-1))
-	return to.copyCount() < min(from.copyCount(), wanted)
+	wanted := len(placement.Replicas(s.topologyMembers(), to.Number, s.ReplicationFactor()-1))
+	return to.inSyncCount() < min(from.inSyncCount(), wanted)
 }

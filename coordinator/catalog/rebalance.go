@@ -58,7 +58,7 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 		if from.Disk != 0 && !v.Loads.room(s, m.Shard, to) {
 			continue // it keeps the shard on its disk if it leaves
 		}
-		if s.MoveReducesReplication(from, to) && v.Now-c.changedAt < CopiesPatience {
+		if s.MoveReducesReplication(from, to) && v.Now-c.changedAt < ReplicaWaitTimeout {
 			continue // its copies are about to come, unless nobody has room for them
 		}
 		if !c.due(m.Why, s, v, quiet) || under.pairs[[2]directory.Number{m.From, m.To}] || !v.alive(from) || !v.alive(to) {

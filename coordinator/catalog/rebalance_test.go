@@ -152,7 +152,7 @@ func TestMovesWaitForCopies(t *testing.T) {
 		s, apply := founded(t, 1, "a", "b", "c")
 		copied(t, s, apply, "ab")
 		apply(NewLeaving(id("a"), 1))
-		control, now := NewController(0), int64(CopiesPatience-1)
+		control, now := NewController(0), int64(ReplicaWaitTimeout-1)
 		if got := decided(s, control.begins(s, View{Now: now})); got != "" {
 			t.Fatal("b has no copy:", got)
 		}

@@ -38,10 +38,10 @@ const (
 	GivenUp
 	DiskMissing
 	UnsupportedVersion
-	TooManyCopies
+	TooManyReplicas
 	HeirFirst
 	ShardMissing
-	CopyNeeded
+	ReplicaRequired
 	HasShards
 	RewindFirst
 	OthersUnheard
@@ -81,10 +81,10 @@ var refusals = [...]string{
 	GivenUp:            "the cluster goes on without the data that the node has",
 	DiskMissing:        "the data of the member's shards was in another folder",
 	UnsupportedVersion: "this release of Troupe does not support the cluster version in force: run the same release as the other nodes",
-	TooManyCopies:      "the member's data has as many copies as it can",
+	TooManyReplicas:    "the member's data has as many copies as it can",
 	HeirFirst:          "a copy of what the member's last process had takes over first",
 	ShardMissing:       "the copy does not have a shard that others have",
-	CopyNeeded:         "the owner reaches nobody, and its copy is up: that takes over",
+	ReplicaRequired:    "the owner reaches nobody, and its copy is up: that takes over",
 	HasShards:          "the member has shards, which a witness does not keep: drain it first",
 	RewindFirst:        "the cluster has lost its power, and the member's log must be cut off at the last mark",
 	OthersUnheard:      "it is not known yet whether the other members have lost their power too",

@@ -23,7 +23,7 @@ func NewRest(m *Member, over bool, at int64) *Entry {
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
 func NewHandOver(m *Member, to Process, shards []directory.Kept, lent bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
-		Owner: m.process().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.copied,
+		Owner: m.process().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.inSyncVersion,
 	}}}
 }
 
@@ -85,7 +85,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return same()
 	case done > 0:
 		return refuse(StalePlan)
-	case e.GetCopied() != owner.copied:
+	case e.GetCopied() != owner.inSyncVersion:
 		return refuse(StaleEpoch)
 	case to == owner || !to.Takes() || owner.State == directory.Down || e.GetLent() && !owner.Resting:
 		return refuse(UnfitTarget)
@@ -120,7 +120,7 @@ func (s *State) blocksHandoff(m *Member) bool {
 		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
 			return false
 		}
-		replicas := placement.Replicas(members, o.Number, s.Copies()-1)
+		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
 		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == o.Number && p.Lender == m.Number }) ||
 			o.Resting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
 	}

@@ -59,8 +59,8 @@ func (r *roster) is(p *troupev1.CatalogProcess) (*Member, Refusal) {
 }
 
 // dropCopies removes the copies that a member has of others' logs.
-func (r *roster) dropCopies(by directory.Number) {
+func (r *roster) dropReplicasOn(by directory.Number) {
 	for i := range r.members {
-		r.members[i].dropCopies(by)
+		r.members[i].dropReplicaOn(by)
 	}
 }

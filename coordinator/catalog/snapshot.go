@@ -47,16 +47,16 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.StreamPort), SlotsPort: uint32(m.SlotsPort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
-		Disk: m.Disk, Copied: m.copied, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
 	}
-	e.Copies, e.Stale = encodeReplicas(m.Copies), encodeReplicas(m.Stale)
+	e.Copies, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
 }
 
 func encodeReplicas(set replicaSet) (e []*troupev1.CatalogCopy) {
 	for _, c := range set {
-		if c != (directory.Copy{}) {
+		if c != (directory.Replica{}) {
 			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.Process)})
 		}
 	}
@@ -92,9 +92,9 @@ func (s *State) Restore(data []byte) error {
 		}
 		m.Number, m.Leaving, m.Resting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
-		m.turned, m.Process, m.copied = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
+		m.turned, m.Process, m.inSyncVersion = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
 		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
-		if !restoreReplicas(&m.Copies, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
+		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
 		n.members = append(n.members, m)
@@ -117,15 +117,15 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-func restoreReplicas(set *replicaSet, copies []*troupev1.CatalogCopy) bool {
-	if len(copies) > len(set) {
+func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
+	if len(replicas) > len(set) {
 		return false
 	}
-	for i, c := range copies {
+	for i, c := range replicas {
 		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxProcess {
 			return false
 		}
-		set[i] = directory.Copy{Member: directory.Number(c.GetMember()), Process: directory.Process(c.GetProcess())}
+		set[i] = directory.Replica{Member: directory.Number(c.GetMember()), Process: directory.Process(c.GetProcess())}
 	}
 	return true
 }

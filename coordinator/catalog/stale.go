@@ -12,23 +12,23 @@ import (
 // when the shards would otherwise restart empty: the primary restarts without a disk, or an operator gives it up.
 
 // replicaSet lists replicas, followed by zero values.
-type replicaSet = [directory.MaxCopies - 1]directory.Copy
+type replicaSet = [directory.MaxReplicationFactor - 1]directory.Replica
 
 // without returns the set without the replica on a member.
 func without(set replicaSet, member directory.Number) (rest replicaSet) {
-	copy(rest[:], slices.DeleteFunc(set[:], func(c directory.Copy) bool { return c.Member == member }))
+	copy(rest[:], slices.DeleteFunc(set[:], func(c directory.Replica) bool { return c.Member == member }))
 	return rest
 }
 
 // addStale records a replica that has just left m's in-sync set. It comes first, because it lacks the fewest writes.
-func (m *Member) addStale(replica directory.Copy) {
+func (m *Member) addStale(replica directory.Replica) {
 	copy(m.Stale[1:], m.Stale[:])
 	m.Stale[0] = replica
 }
 
 // releaseStale lets m's stale replicas free their data if m is fully replicated.
 func (s *State) releaseStale(m *Member) {
-	if m.copyCount() >= s.Copies()-1 {
+	if m.inSyncCount() >= s.ReplicationFactor()-1 {
 		m.Stale = replicaSet{}
 	}
 }

@@ -13,10 +13,10 @@ type Member struct {
 	// RaftID is its identity in the catalog's group.
 	RaftID uint64
 	// Leaving: it was told to leave, even if it is down now.
-	Leaving bool
-	turned  uint64   // the epoch at which it went down or came up last
-	past    []uint64 // earlier incarnations, the latest last
-	copied  uint64   // the epoch at which Copies changed last
+	Leaving       bool
+	turned        uint64   // the epoch at which it went down or came up last
+	past          []uint64 // earlier incarnations, the latest last
+	inSyncVersion uint64   // the epoch at which Copies changed last
 }
 
 // shard is a shard's assignment, and how many keys it was last known to have.
@@ -94,7 +94,7 @@ func (s *State) Directory(slots *directory.Slots, self string, leader uint64, vo
 	}
 	d := &directory.Directory{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastProcess: s.process, Former: s.former, Takeovers: s.takeovers,
-		Copies: s.Copies(), ClusterVersion: s.clusterVersion, Losses: s.losses,
+		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}
 	// A process that has failed over never runs again, so its version must not disable anything for the others.

@@ -85,12 +85,12 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 		}
 	}
 	owner := *who
-	owner.copied -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
+	owner.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "about copies") {
 	case 0, 1, 2:
-		return NewCopyAdd(&owner, other.process(), has)
+		return NewReplicaAdd(&owner, other.process(), has)
 	case 3:
-		return NewCopyDrop(&owner, other.process(), false)
+		return NewReplicaDrop(&owner, other.process(), false)
 	case 4:
 		return NewCovered(&owner, has[:len(has)/2])
 	case 5:
@@ -232,7 +232,7 @@ func TestDirectory(t *testing.T) {
 		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
 		Assignments: []directory.Assignment{{Owner: 1, Epoch: 1, Since: 1}, {Owner: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
-		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, Copies: directory.DefaultCopies, ClusterVersion: ClusterVersion,
+		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
@@ -400,7 +400,7 @@ func TestMachineTellsResults(t *testing.T) {
 }
 
 func TestEveryRefusalHasWords(t *testing.T) {
-	for r := Accepted; r <= CopyNeeded; r++ {
+	for r := Accepted; r <= ReplicaRequired; r++ {
 		if refusals[r] == "" {
 			t.Errorf("refusal %d has none", r)
 		}

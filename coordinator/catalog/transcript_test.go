@@ -130,7 +130,7 @@ func (p *play) entry(command string, a args) *Entry {
 	judged := *who
 	judged.Incarnation = a.number("inc", who.Incarnation)
 	judged.turned = a.number("turned", who.turned)
-	judged.copied = a.number("copied", who.copied)
+	judged.inSyncVersion = a.number("copied", who.inSyncVersion)
 	switch command {
 	case "bootstrap":
 		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
@@ -166,9 +166,9 @@ func (p *play) entry(command string, a args) *Entry {
 	case "balance":
 		return NewBalance(a.word(0) == "off")
 	case "copy":
-		return NewCopyAdd(&judged, p.process(a), a.kept())
+		return NewReplicaAdd(&judged, p.process(a), a.kept())
 	case "drop":
-		return NewCopyDrop(&judged, p.process(a), false)
+		return NewReplicaDrop(&judged, p.process(a), false)
 	case "cover":
 		return NewCovered(&judged, a.kept())
 	case "take":
@@ -267,8 +267,8 @@ func show(s *State) string {
 		if m.Resting {
 			b.WriteString("  rests\n")
 		}
-		for _, c := range m.Copies {
-			if c != (directory.Copy{}) {
+		for _, c := range m.InSync {
+			if c != (directory.Replica{}) {
 				fmt.Fprintf(&b, "  copied by process %d of member %d\n", c.Process, c.Member)
 			}
 		}

@@ -17,22 +17,22 @@ var errProcessOver = errors.New("the process is over")
 // From before the call until DropCopy has returned nothing counts as safe that is not there. It returns once the catalog has
 // it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
 // shard, or has one under another epoch by now.
-func (c *Cluster) AddCopy(ctx context.Context, at directory.Copy, has []directory.Kept) error {
+func (c *Cluster) AddReplica(ctx context.Context, at directory.Replica, has []directory.Kept) error {
 	return c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
-		return catalog.NewCopyAdd(me, by, has)
+		return catalog.NewReplicaAdd(me, by, has)
 	})
 }
 
 // DropCopy says that a copy may lack something from now on. Only when it returns nil is that certain not to be promoted.
 // alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
 // over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
-func (c *Cluster) DropCopy(ctx context.Context, at directory.Copy, alone, retained bool) error {
+func (c *Cluster) DropReplica(ctx context.Context, at directory.Replica, alone, retained bool) error {
 	err := c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
-		e := catalog.NewCopyDrop(me, by, alone)
+		e := catalog.NewReplicaDrop(me, by, alone)
 		e.GetCopyDrop().Retained = retained
 		return e
 	})
-	if errors.Is(err, errCopyOver) {
+	if errors.Is(err, errReplicaEnded) {
 		return nil
 	}
 	return err
@@ -54,7 +54,7 @@ func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
 // HandOver gives shards with these epochs, which nobody may serve now, to a process that has all of them by a copy of this node's
 // log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
 // the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
-func (c *Cluster) HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
+func (c *Cluster) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
 	err := c.agree(ctx, to, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
 		return catalog.NewHandOver(me, by, shards, lent)
 	})
@@ -62,7 +62,7 @@ func (c *Cluster) HandOver(ctx context.Context, to directory.Copy, shards []dire
 		return nil
 	}
 	for ctx.Err() == nil && c.ctx.Err() == nil { // a late entry must have no effect, and an earlier one may have had one
-		if c.DropCopy(ctx, to, false, true) == nil && c.raft().ReadIndex(ctx) == nil {
+		if c.DropReplica(ctx, to, false, true) == nil && c.raft().ReadIndex(ctx) == nil {
 			follow(c.epoch())
 			break
 		}
@@ -72,11 +72,11 @@ func (c *Cluster) HandOver(ctx context.Context, to directory.Copy, shards []dire
 }
 
 // errCopyOver: the process that the copy was at is over, so that nobody takes over from it any more.
-var errCopyOver = errors.New("the copy's process is over")
+var errReplicaEnded = errors.New("the copy's process is over")
 
 // agree proposes an entry about a copy of this node's log until it is certain what has become of it. An entry names what the
 // catalog had before, so one that arrives twice, or late, has no effect.
-func (c *Cluster) agree(ctx context.Context, at directory.Copy, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
+func (c *Cluster) agree(ctx context.Context, at directory.Replica, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
 		err, over := errProcessOver, false
@@ -85,8 +85,8 @@ func (c *Cluster) agree(ctx context.Context, at directory.Copy, entry func(me *c
 			switch {
 			case me == nil || me.Incarnation != c.incarnation:
 			case by == nil || by.Process != at.Process || by.Incarnation == 0:
-				if err = errCopyOver; me.StoredAt != 0 { // a copy on a disk counts until it is dropped
-					e, err, over = catalog.NewCopyDrop(me, catalog.Process{}, false), nil, true
+				if err = errReplicaEnded; me.StoredAt != 0 { // a copy on a disk counts until it is dropped
+					e, err, over = catalog.NewReplicaDrop(me, catalog.Process{}, false), nil, true
 				}
 			default:
 				e, err = entry(me, catalog.Process{ID: by.ID, Incarnation: by.Incarnation}), nil
@@ -97,7 +97,7 @@ func (c *Cluster) agree(ctx context.Context, at directory.Copy, entry func(me *c
 		}
 		r, err := c.Propose(ctx, e)
 		if err == nil && over {
-			return errCopyOver
+			return errReplicaEnded
 		}
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
@@ -155,7 +155,7 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 		case drop.GetAlone() && s.ShouldFailOverIsolated(owner, v):
 			c.o.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", owner.Name)
 			c.reports.sick[owner.ID] = owner.Incarnation
-			refused = catalog.CopyNeeded
+			refused = catalog.ReplicaRequired
 		default:
 			delete(c.reports.sick, owner.ID)
 		}

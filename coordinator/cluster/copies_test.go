@@ -20,15 +20,15 @@ func (n *node) has() (all []directory.Kept) {
 	return all
 }
 
-func (n *node) process() directory.Copy {
+func (n *node) process() directory.Replica {
 	me := n.Directory().Me()
-	return directory.Copy{Member: me.Number, Process: me.Process}
+	return directory.Replica{Member: me.Number, Process: me.Process}
 }
 
 // copyAt makes another node's process a copy of n's log.
 func (g *group) copyAt(n, by *node) {
 	g.t.Helper()
-	if err := n.AddCopy(within(g.t), by.process(), n.has()); err != nil {
+	if err := n.AddReplica(within(g.t), by.process(), n.has()); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -56,13 +56,13 @@ func TestTakeOver(t *testing.T) {
 	lost, heir, other := g.nodes[2], g.nodes[1], g.nodes[0]
 	g.copyAt(lost, other)
 	g.copyAt(lost, heir)
-	if err := lost.AddCopy(within(t), heir.process(), nil); err != nil {
+	if err := lost.AddReplica(within(t), heir.process(), nil); err != nil {
 		t.Error("once more:", err)
 	}
-	if err := lost.DropCopy(within(t), other.process(), false, false); err != nil {
+	if err := lost.DropReplica(within(t), other.process(), false, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := lost.AddCopy(within(t), other.process(), lost.has()[1:]); !errors.Is(err, catalog.ShardMissing) {
+	if err := lost.AddReplica(within(t), other.process(), lost.has()[1:]); !errors.Is(err, catalog.ShardMissing) {
 		t.Error("a copy without a shard:", err)
 	}
 	was := lost.Directory().Me()
@@ -84,7 +84,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.cut(lost, false)
 	g.wait("the news at the node that was away", lost.isDeposed)
-	if err := lost.DropCopy(within(t), heir.process(), false, false); !errors.Is(err, errProcessOver) {
+	if err := lost.DropReplica(within(t), heir.process(), false, false); !errors.Is(err, errProcessOver) {
 		t.Error("a process that is over drops a copy:", err)
 	}
 	o := g.again(lost, false)
@@ -128,11 +128,11 @@ func TestAloneIsTakenOver(t *testing.T) {
 	number, refused := n.Directory().Self, false
 	g.wait("the takeover", func() bool {
 		// On a slow machine the leader may have changed, or not have heard the others: then it has another opinion.
-		switch err := n.DropCopy(within(t), by.process(), true, false); {
-		case errors.Is(err, catalog.CopyNeeded):
+		switch err := n.DropReplica(within(t), by.process(), true, false); {
+		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
 		case err == nil || errors.Is(err, errProcessOver):
-			_ = n.AddCopy(within(t), by.process(), n.has())
+			_ = n.AddReplica(within(t), by.process(), n.has())
 		default:
 			t.Fatal(err)
 		}

@@ -124,7 +124,7 @@ func handUnopened(t *testing.T) error {
 	to.stop()
 	to.o.Disk.(*memory).stored = []directory.Process{d.Me().Process}
 	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.HandOver(within(t), directory.Copy{Member: at.Number, Process: at.Process}, gift, false, func(uint64) {}); err != nil {
+	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, Process: at.Process}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Directory()); len(gone) > 0 {

@@ -231,7 +231,7 @@ func (c *Cluster) Move(ctx context.Context, shard int, to directory.Number) erro
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(catalog.CopiesPatience * time.Millisecond); ; time.Sleep(waitEvery) {
+	for end := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(waitEvery) {
 		var e *catalog.Entry
 		c.store.with(func(s *catalog.State) { e, err = newMove(s, shard, id) })
 		if err == nil {

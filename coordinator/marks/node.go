@@ -45,7 +45,7 @@ type Disk interface {
 	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
 	Ready(p directory.Process, layout uint64) bool
 	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
-	Keep(ctx context.Context, m *catalog.Mark) (copies bool, err error)
+	Keep(ctx context.Context, m *catalog.Mark) (replicas bool, err error)
 }
 
 // Node is a node's part in marks. Set its exported fields before it is used.
@@ -82,8 +82,8 @@ func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	case !n.Disk.Ready(r.To, r.Mark.Layout):
 		return Answer{}, errUnready
 	case r.Step == StepKeep, r.Step == stepSync:
-		copies, err := n.Disk.Keep(ctx, &r.Mark)
-		return Answer{Copies: copies}, err
+		replicas, err := n.Disk.Keep(ctx, &r.Mark)
+		return Answer{Copies: replicas}, err
 	case r.Step == stepOutlast:
 		return Answer{Position: n.Log.Last()}, n.Outlast(ctx)
 	}

@@ -41,14 +41,14 @@ type changing struct{ directory.Directory }
 // step makes a member add a partner, or drop one, and tells whether it has.
 func (c *changing) step(self, other directory.Number) bool {
 	c.Self = self
-	me, replica, wanted := c.Me(), c.Member(other), Replicas(c.Members, self, c.Copies-1)
-	at := directory.Copy{Member: other, Process: replica.Process}
-	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.Copied(c.Member(n)) })
-	switch free := slices.Index(me.Copies[:], directory.Copy{}); {
-	case slices.Contains(wanted, other) && !me.Copied(replica) && free >= 0:
-		me.Copies[free] = at
-	case !slices.Contains(wanted, other) && me.Copied(replica) && Dispensable(&c.Directory, replica, ready):
-		me.Copies[slices.Index(me.Copies[:], at)] = directory.Copy{}
+	me, replica, wanted := c.Me(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
+	at := directory.Replica{Member: other, Process: replica.Process}
+	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.HasInSyncReplica(c.Member(n)) })
+	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
+	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
+		me.InSync[free] = at
+	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && Dispensable(&c.Directory, replica, ready):
+		me.InSync[slices.Index(me.InSync[:], at)] = directory.Replica{}
 	default:
 		return false
 	}
@@ -67,7 +67,9 @@ func (c *changing) settle(random *rand.Rand, check func()) {
 // hasHolder tells whether one copy of m has a copy at another one.
 func (c *changing) hasHolder(m *directory.Member) bool {
 	return slices.ContainsFunc(c.Members, func(heir directory.Member) bool {
-		return m.Copied(&heir) && slices.ContainsFunc(c.Members, func(holder directory.Member) bool { return m.Copied(&holder) && heir.Copied(&holder) })
+		return m.HasInSyncReplica(&heir) && slices.ContainsFunc(c.Members, func(holder directory.Member) bool {
+			return m.HasInSyncReplica(&holder) && heir.HasInSyncReplica(&holder)
+		})
 	})
 }
 
@@ -76,26 +78,26 @@ func (c *changing) hasHolder(m *directory.Member) bool {
 func TestRingTakesMembersIn(t *testing.T) {
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		c := changing{directory.Directory{Copies: 3 + int(seed%3)}}
-		n := c.Copies + 1 + random.IntN(4)
+		c := changing{directory.Directory{ReplicationFactor: 3 + int(seed%3)}}
+		n := c.ReplicationFactor + 1 + random.IntN(4)
 		comes := directory.Number(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
 			c.Members = append(c.Members, directory.Member{Number: directory.Number(i), Process: directory.Process(i), Standing: directory.Standing{State: directory.Up}})
 		}
 		c.Member(comes).State = directory.Down
 		c.settle(random, func() {})
-		c.Member(comes).State, c.Member(comes).Copies = directory.Up, [directory.MaxCopies - 1]directory.Copy{}
+		c.Member(comes).State, c.Member(comes).InSync = directory.Up, [directory.MaxReplicationFactor - 1]directory.Replica{}
 		c.settle(random, func() {
 			for _, m := range c.Members {
 				if m.Number != comes && !c.hasHolder(&m) {
-					t.Fatalf("seed %d: member %d has the copies %v, and none has a holder", seed, m.Number, m.Copies)
+					t.Fatalf("seed %d: member %d has the copies %v, and none has a holder", seed, m.Number, m.InSync)
 				}
 			}
 		})
 		for _, m := range c.Members {
-			wanted := Replicas(c.Members, m.Number, c.Copies-1)
-			if slices.ContainsFunc(c.Members, func(o directory.Member) bool { return m.Copied(&o) != slices.Contains(wanted, o.Number) }) {
-				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.Copies, wanted)
+			wanted := Replicas(c.Members, m.Number, c.ReplicationFactor-1)
+			if slices.ContainsFunc(c.Members, func(o directory.Member) bool { return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number) }) {
+				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.InSync, wanted)
 			}
 		}
 	}

@@ -40,26 +40,26 @@ func Replicas(members []directory.Member, self directory.Number, count int) (rep
 func Dispensable(d *directory.Directory, replica *directory.Member, ready bool) bool {
 	me := d.Me()
 	switch {
-	case d.Copies <= 1:
+	case d.ReplicationFactor <= 1:
 		return true
-	case me == nil || !me.Copied(replica):
+	case me == nil || !me.HasInSyncReplica(replica):
 		return ready
 	case !ready:
 		return inTheWay(d, me) == replica.Number
 	}
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		relies := m.Number == me.Number || m.State == directory.Up && m.Copied(me) && m.Copied(replica)
+		relies := m.Number == me.Number || m.State == directory.Up && m.HasInSyncReplica(me) && m.HasInSyncReplica(replica)
 		return relies && !paired(d, &m)
 	})
 }
 
 // inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
 func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
-	wanted := Replicas(d.Members, m.Number, d.Copies-1)
-	if slices.Contains(m.Copies[:], directory.Copy{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.Copied(d.Member(n)) }) {
+	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
+	if slices.Contains(m.InSync[:], directory.Replica{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
 		return 0
 	}
-	for _, c := range m.Copies {
+	for _, c := range m.InSync {
 		if !slices.Contains(wanted, c.Member) {
 			return c.Member
 		}
@@ -69,13 +69,13 @@ func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
 
 // paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
 func paired(d *directory.Directory, m *directory.Member) bool {
-	wanted := Replicas(d.Members, m.Number, d.Copies-1)
+	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	for _, n := range wanted {
 		heir := d.Member(n)
 		holds := func(n directory.Number) bool {
-			return slices.Contains(wanted, n) && m.Copied(d.Member(n)) && heir.Copied(d.Member(n))
+			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) && heir.HasInSyncReplica(d.Member(n))
 		}
-		if m.Copied(heir) && slices.ContainsFunc(Replicas(d.Members, n, d.Copies-1), holds) {
+		if m.HasInSyncReplica(heir) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {
 			return true
 		}
 	}

@@ -64,7 +64,7 @@ func TestPartners(t *testing.T) {
 func TestPartnersAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
-		copies := rapid.IntRange(1, directory.MaxCopies-1).Draw(t, "copies")
+		copies := rapid.IntRange(1, directory.MaxReplicationFactor-1).Draw(t, "copies")
 		text := ""
 		for range each {
 			text += "abcd"[:zones]

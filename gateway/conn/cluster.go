@@ -156,9 +156,9 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errUnknownNode(r.Args[2]))
 		return
 	}
-	copies := v.dir.InSync(m.Number)
-	r.Out.Array(len(copies))
-	for _, c := range copies {
+	inSync := v.dir.InSync(m.Number)
+	r.Out.Array(len(inSync))
+	for _, c := range inSync {
 		_, heard := v.linked(c)
 		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, ipOf(s, c), portOf(s, c), c.GossipPort, m.ID, heard, v.epoch(m.Number)))
 	}

@@ -81,7 +81,7 @@ func okOrErr(ok bool) string {
 
 func statsSection(w *report) {
 	_, servers := w.srv.Downstreams.Status()
-	st, rates, synced := &w.srv.Stats, w.srv.Samples.Rates(), copying(w.srv)
+	st, rates, synced := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
 		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
@@ -114,30 +114,30 @@ func kilo(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 
 func replicationSection(w *report) {
 	d := w.srv.Env.Where.Load()
-	copies := d.InSync(d.Self)
+	inSync := d.InSync(d.Self)
 	last, safe := offsets(w.log)
 	servers, _ := w.srv.Downstreams.Status()
 	id, last := shownStream(servers, last)
 	roleFields(w)
-	w.field("connected_slaves", len(servers)+len(copies))
+	w.field("connected_slaves", len(servers)+len(inSync))
 	if w.srv.Limits.Load().MinReplicas > 0 {
 		w.fields("min_slaves_good_slaves", d.Spare())
 	}
 	for i, c := range servers {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
 	}
-	for i, m := range copies {
+	for i, m := range inSync {
 		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
 	}
-	if c, ok := w.srv.Cluster.(session.Copying); ok {
-		st, marked := c.Copying(), 0
+	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
+		st, marked := c.ReplicationStats(), 0
 		if st.Marked {
 			marked = 1
 		}
 		w.fields("troupe_marked", marked, "troupe_reads_of_copies", st.Read)
 	}
 	w.fields(
-		"master_failover_state", "no-failover", "troupe_copies", d.Copies, "troupe_copies_in_sync", d.Spare()+1,
+		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.Spare()+1,
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
 	)
@@ -194,9 +194,9 @@ func clusterSection(w *report) {
 }
 
 // copying tells how copies of this node's shards, and of others' here, came to what they have.
-func copying(srv *session.Server) (s session.CopyStats) {
-	if c, ok := srv.Cluster.(session.Copying); ok {
-		s = c.Copying()
+func replicationStats(srv *session.Server) (s session.ReplicationStats) {
+	if c, ok := srv.Cluster.(session.ReplicaSource); ok {
+		s = c.ReplicationStats()
 	}
 	return s
 }

@@ -81,18 +81,18 @@ func role(s *session.Session, r *session.LocalCall) {
 	last, safe := offsets(s.Conn.Log())
 	servers, _ := s.Server.Downstreams.Status()
 	_, last = shownStream(servers, last)
-	copies := inSyncReplicas(s)
+	inSync := inSyncReplicas(s)
 	r.Out.Array(3)
 	r.Out.BulkString("master")
 	r.Out.Int(last)
-	r.Out.Array(len(servers) + len(copies))
+	r.Out.Array(len(servers) + len(inSync))
 	for _, c := range servers {
 		r.Out.Array(3)
 		r.Out.BulkString(c.Host)
 		r.Out.BulkInt(int64(c.Port))
 		r.Out.BulkInt(c.Acked)
 	}
-	for _, m := range copies {
+	for _, m := range inSync {
 		r.Out.Array(3)
 		r.Out.BulkString(hostOf(s, m))
 		r.Out.BulkString(strconv.Itoa(portOf(s, m)))
@@ -194,16 +194,16 @@ const (
 // durability parses what WAITAOF waits for, or writes the error.
 func durability(r *session.LocalCall) (wanted marks.Durable, ok bool) {
 	local, isLocal := num.ParseInt(r.Args[1])
-	copies, isCopies := num.ParseInt(r.Args[2])
+	numReplicas, replicasOK := num.ParseInt(r.Args[2])
 	switch {
 	case !isLocal:
 		r.Out.Error(reply.ErrNotInteger)
 	case local < 0 || local > 1:
 		r.Out.Error(errNumLocal)
-	case !isCopies || copies < 0:
+	case !replicasOK || numReplicas < 0:
 		r.Out.Error(errNumReplicas)
 	default:
-		return marks.Durable{Owners: local == 1, Copies: int(min(copies, directory.MaxCopies))}, true
+		return marks.Durable{Owners: local == 1, Replicas: int(min(numReplicas, directory.MaxReplicationFactor))}, true
 	}
 	return wanted, false
 }
@@ -238,6 +238,6 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 		}
 		r.Out.Array(2)
 		r.Out.Int(local)
-		r.Out.Int(int64(is.Copies))
+		r.Out.Int(int64(is.Replicas))
 	})
 }

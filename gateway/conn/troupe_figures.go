@@ -143,7 +143,7 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	limits, s := srv.Limits.Load(), &srv.Samples
 	_, unsent := s.Buffers()
 	return figures.Vitals{
-		Import: srv.Importer.Figures(), FewCopies: srv.TooFewReplicas(limits),
+		Import: srv.Importer.Figures(), TooFewReplicas: srv.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
@@ -169,7 +169,7 @@ func unreached(srv *session.Server) map[int]int64 {
 
 // jobs returns what the node is doing that takes long, except moves: the catalog knows of those.
 func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
-	if c := copying(srv); c.Unsent > 0 {
+	if c := replicationStats(srv); c.Unsent > 0 {
 		all = append(all, figures.Job{What: "Copy its shards", Why: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
 	}
 	if m := srv.Importer.Figures(); m != nil && m.Copy != nil {

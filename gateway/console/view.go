@@ -16,22 +16,22 @@ import (
 
 // view is what the page shows of the cluster. A new one is sent each second.
 type view struct {
-	At       int64                 `json:"at"`       // of the node that answers, Unix milliseconds
-	Self     string                `json:"self"`     // its name
-	Cluster  string                `json:"cluster"`  // "": it has no name
-	Findings []health.Finding      `json:"findings"` // the worst first; there is always one
-	Stop     [2]string             `json:"stop"`     // whether a node may be switched off, and why
-	Nodes    []node                `json:"nodes"`
-	Shards   []shard               `json:"shards"` // by number
-	Second   second                `json:"second"` // of all nodes together
-	Work     []work                `json:"work"`
-	Events   []health.Event        `json:"events"`  // the latest first
-	Hot      []figures.Key         `json:"hot"`     // the keys that take most time
-	Planned  []session.PlannedMove `json:"planned"` // what a rebalance would move; the reasons are in words
-	Usual    *figures.Usual        `json:"usual"`   // nil: it is not known of all nodes yet
-	Copies   int                   `json:"copies"`  // how many nodes are to have each key
-	Limit    int64                 `json:"limit"`   // bytes of memory that all nodes together may use
-	Commands shellCommands         `json:"commands"`
+	At                int64                 `json:"at"`       // of the node that answers, Unix milliseconds
+	Self              string                `json:"self"`     // its name
+	Cluster           string                `json:"cluster"`  // "": it has no name
+	Findings          []health.Finding      `json:"findings"` // the worst first; there is always one
+	Stop              [2]string             `json:"stop"`     // whether a node may be switched off, and why
+	Nodes             []node                `json:"nodes"`
+	Shards            []shard               `json:"shards"` // by number
+	Second            second                `json:"second"` // of all nodes together
+	Work              []work                `json:"work"`
+	Events            []health.Event        `json:"events"`  // the latest first
+	Hot               []figures.Key         `json:"hot"`     // the keys that take most time
+	Planned           []session.PlannedMove `json:"planned"` // what a rebalance would move; the reasons are in words
+	Usual             *figures.Usual        `json:"usual"`   // nil: it is not known of all nodes yet
+	ReplicationFactor int                   `json:"copies"`  // how many nodes are to have each key
+	Limit             int64                 `json:"limit"`   // bytes of memory that all nodes together may use
+	Commands          shellCommands         `json:"commands"`
 }
 
 // shellCommands are the command lines that the page suggests. An empty one does not apply to this node.
@@ -63,7 +63,7 @@ type node struct {
 	Votes    bool               `json:"votes"`
 	Witness  bool               `json:"witness"` // it keeps no keys
 	Shards   int                `json:"shards"`
-	CopiedBy []directory.Number `json:"copied_by"`
+	InSync   []directory.Number `json:"copied_by"`
 	FilledAt []directory.Number `json:"filled_at"`
 	itself
 }
@@ -128,7 +128,7 @@ func secondOf(m *figures.Moment) second {
 // compose puts together what the nodes have told.
 func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 	v := &view{
-		At: now.UnixMilli(), Cluster: st.Name, Copies: st.Copies, Events: w.journal.Latest(),
+		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
 		Shards: make([]shard, len(st.Shards)), Planned: plannedOf(st),
 	}
 	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
@@ -206,7 +206,7 @@ func usualOf(nodes []figures.Node) *figures.Usual {
 func nodeOf(st *session.ClusterStatus, m *session.NodeStatus) node {
 	n := node{
 		Number: m.Number, Name: health.Called(m), Zone: m.Zone, State: m.State, Since: m.Since, Leads: m.Number == st.Leader, Witness: m.Witness,
-		Shards: m.Shards, CopiedBy: m.CopiedBy, FilledAt: m.FilledAt, itself: itself{Age: -1},
+		Shards: m.Shards, InSync: m.InSync, FilledAt: m.FilledAt, itself: itself{Age: -1},
 	}
 	if m.Host != "" {
 		n.Address = net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort))

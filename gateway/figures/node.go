@@ -23,19 +23,19 @@ type Node struct {
 type Vitals struct {
 	Trend
 	Ways
-	Import     *Import `json:"import,omitempty"` // nil: the cluster follows no master
-	MaxClients int     `json:"max_clients"`
-	Unsent     int64   `json:"unsent"`     // the most bytes that a client has not read
-	Evicts     bool    `json:"evicts"`     // at maxmemory it removes keys, so that being full is its usual state
-	Disk       float64 `json:"disk"`       // which part of the disk of its log is used, from 0 to 1
-	DiskFull   bool    `json:"disk_full"`  // the disk takes no changes
-	FewCopies  bool    `json:"few_copies"` // writes are refused for min-replicas-to-write
-	Sync       int64   `json:"sync"`       // milliseconds that the last sync of its log took
-	SaveFailed bool    `json:"save_failed"`
-	Panics     uint64  `json:"panics"`  // defects that it has survived
-	Largest    Big     `json:"largest"` // key, as of a survey in the last minutes
-	Silence    string  `json:"silence"` // the setting alert-silence
-	Hot        float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
+	Import         *Import `json:"import,omitempty"` // nil: the cluster follows no master
+	MaxClients     int     `json:"max_clients"`
+	Unsent         int64   `json:"unsent"`     // the most bytes that a client has not read
+	Evicts         bool    `json:"evicts"`     // at maxmemory it removes keys, so that being full is its usual state
+	Disk           float64 `json:"disk"`       // which part of the disk of its log is used, from 0 to 1
+	DiskFull       bool    `json:"disk_full"`  // the disk takes no changes
+	TooFewReplicas bool    `json:"few_copies"` // writes are refused for min-replicas-to-write
+	Sync           int64   `json:"sync"`       // milliseconds that the last sync of its log took
+	SaveFailed     bool    `json:"save_failed"`
+	Panics         uint64  `json:"panics"`  // defects that it has survived
+	Largest        Big     `json:"largest"` // key, as of a survey in the last minutes
+	Silence        string  `json:"silence"` // the setting alert-silence
+	Hot            float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
 
 	Memory MemoryVitals `json:"memory"`
 

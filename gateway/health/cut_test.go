@@ -22,7 +22,7 @@ func TestWayCut(t *testing.T) {
 		"one tells":        {ways{3: {1: 200_000}}, nothing, "way_cut", "c has not reached a for 3 min"},
 		"two cuts":         {ways{1: {2: 9000, 3: 6000}}, nothing, "way_cut", "a has not reached b for 9 s; a has not reached c for 6 s."},
 		"seen by one":      {ways{1: {2: 9000}}, die, "way_cut", "a has not reached b"},
-		"a copy lacks":     {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].CopiedBy = nil }, "way_cut", "cannot copy them"},
+		"a copy lacks":     {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, "way_cut", "cannot copy them"},
 		"for a moment":     {ways{1: {2: 1000}}, nothing, "well", ""},
 		"it may have died": {ways{1: {2: 1000}}, die, "shards_unserved", ""},
 		"it is down":       {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { die(st); st.Nodes[1].State = directory.Down.String() }, "shards_unserved", ""},

@@ -112,7 +112,7 @@ func (f *Finding) suggestForget(does string, n *session.NodeStatus) (sentence st
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(fewCopies), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(checkMinReplicas), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -169,7 +169,7 @@ func unserved(c *Cluster) *Finding {
 		switch {
 		case heirs(st, n) != "":
 			since += " " + heirs(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
-		case len(n.CopiedBy) > 0:
+		case len(n.InSync) > 0:
 			since += " No node that has a copy of its keys answers either."
 		case st.Node(n.StoredAt) != nil:
 			since += " Start it again. If it is lost, " + Called(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
@@ -231,7 +231,7 @@ func rests(c *Cluster) *Finding {
 	if unserved(c) == nil {
 		f.Say += " All data is served."
 	}
-	if short := uncopied(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.Copies > 1 {
+	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.ReplicationFactor > 1 {
 		f.Why += fmt.Sprintf(" Until then %s held only once: stop no other node.", are(short, "shard"))
 	}
 	return f
@@ -246,9 +246,9 @@ func resting(st *session.ClusterStatus) *session.NodeStatus {
 }
 
 // uncopied counts the shards that no copy could take over, of the owners that count.
-func uncopied(st *session.ClusterStatus, counts func(owner *session.NodeStatus) bool) (shards int) {
+func underReplicated(st *session.ClusterStatus, counts func(owner *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
-		if n := st.Node(st.Shards[i].Owner); n != nil && counts(n) && st.Shards[i].Up && (len(n.CopiedBy) == 0 || st.Shards[i].Bare) {
+		if n := st.Node(st.Shards[i].Owner); n != nil && counts(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].Bare) {
 			shards++
 		}
 	}
@@ -258,11 +258,11 @@ func uncopied(st *session.ClusterStatus, counts func(owner *session.NodeStatus) 
 // heldOnce are shards that lack copies which the cluster is to have, unless they wait for a node that rests.
 func heldOnce(c *Cluster) *Finding {
 	st := c.Status
-	if st.Copies < 2 || len(up(st)) < 2 {
+	if st.ReplicationFactor < 2 || len(up(st)) < 2 {
 		return nil
 	}
 	waits := resting(st) != nil
-	short := uncopied(st, func(owner *session.NodeStatus) bool { return !waits || len(owner.FilledAt) > 0 })
+	short := underReplicated(st, func(owner *session.NodeStatus) bool { return !waits || len(owner.FilledAt) > 0 })
 	if short == 0 {
 		return nil
 	}
@@ -303,7 +303,7 @@ func well(c *Cluster) Finding {
 			Why: "Connect any Redis client. One node alone holds everything once: start a second, and there are copies."}
 	case nodes < 2:
 		f.Why = shards + " served by one node. Start a second, and there are copies."
-	case st.Copies < 2:
+	case st.ReplicationFactor < 2:
 		f.Why = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
 		f.Cure, f.Does = "CONFIG SET copies 2", "Keep copies"
 	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.FilledAt) > 0 }):
@@ -359,7 +359,7 @@ func MayStop(c *Cluster) (say, why string) {
 	st := c.Status
 	alive, bare := up(st), 0
 	for _, n := range alive {
-		if n.Shards > 0 && len(n.CopiedBy) == 0 {
+		if n.Shards > 0 && len(n.InSync) == 0 {
 			bare++
 		}
 	}
@@ -372,7 +372,7 @@ func MayStop(c *Cluster) (say, why string) {
 		return "Stop no node now.", "Some do not reach each other"
 	case len(alive) < keepers(st) || len(silent(st)) > 0:
 		return "Stop no other node now.", "One is missing, or leaves"
-	case st.Copies < 2:
+	case st.ReplicationFactor < 2:
 		return "Any node may be told to stop: it hands its keys over first.", "What a node had that crashes is lost without copies"
 	case bare > 0:
 		return "Stop no node now.", fmt.Sprintf("What %s lacks a copy, which is being made", has(bare))

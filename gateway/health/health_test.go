@@ -12,14 +12,14 @@ import (
 
 // three returns a cluster of three nodes that have four shards each, with copies of each other's.
 func three(copies int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []directory.Number{1, 2, 3}, CopiesStatus: session.CopiesStatus{Copies: copies}}
+	st := &session.ClusterStatus{Quorum: true, Voters: []directory.Number{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
 	for i := range 12 {
 		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Owner: directory.Number(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		n := session.NodeStatus{Number: directory.Number(i + 1), Name: name, State: "up", Holding: session.Holding{Shards: 4}}
 		if copies > 1 {
-			n.CopiedBy = []directory.Number{directory.Number((i+1)%3 + 1)}
+			n.InSync = []directory.Number{directory.Number((i+1)%3 + 1)}
 		}
 		st.Nodes = append(st.Nodes, n)
 	}
@@ -68,7 +68,7 @@ func TestJudge(t *testing.T) {
 			}
 		}, Warn, []string{"b is gone. All data is served."}, "TROUPE FORGET b"},
 		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
-		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].CopiedBy = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
+		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
 		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Bad, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -93,14 +93,14 @@ func TestJudge(t *testing.T) {
 // TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
 func TestRest(t *testing.T) {
 	for _, state := range []directory.State{directory.Leaving, directory.Down} {
-		d := &directory.Directory{Slots: directory.Even(3), Copies: 2, Voters: []directory.Number{1, 2, 3}}
+		d := &directory.Directory{Slots: directory.Even(3), ReplicationFactor: 2, Voters: []directory.Number{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
 			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
 			m.Process = directory.Process(i + 1)
 			d.Members = append(d.Members, m)
 		}
 		d.Members[1].State, d.Members[1].Resting = state, true
-		d.Members[2].Copies[0] = directory.Copy{Member: 1, Process: 1}
+		d.Members[2].InSync[0] = directory.Replica{Member: 1, Process: 1}
 		d.Assignments = []directory.Assignment{{Owner: 1}, {Owner: 3, Lender: 2, Bare: true}, {Owner: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
@@ -127,7 +127,7 @@ func TestVitals(t *testing.T) {
 		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has not read 20 MB":        func(n *node) { n.Vitals.Unsent = 20e6 },
 		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.Silence = true, "disk_full:200" },
-		"Writes are refused":        func(n *node) { n.Vitals.FewCopies = true },
+		"Writes are refused":        func(n *node) { n.Vitals.TooFewReplicas = true },
 		"is 85 % full":              func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "disk:100 slow:200" },
 		"Nothing new needs you":     func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "slow:1 disk:200" },
 		"takes 300 ms to sync":      func(n *node) { n.Vitals.Sync = 300 },
@@ -150,7 +150,7 @@ func TestVitals(t *testing.T) {
 // TestJournal tells what has changed between two directories.
 func TestJournal(t *testing.T) {
 	at := func(epoch uint64, change func(*directory.Directory)) *directory.Directory {
-		d := &directory.Directory{Epoch: epoch, ClusterID: "x", Copies: 1, Assignments: make([]directory.Assignment, 6)}
+		d := &directory.Directory{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]directory.Assignment, 6)}
 		for i, name := range []string{"a", "b"} {
 			d.Members = append(d.Members, directory.Member{Number: directory.Number(i + 1), Name: name, Incarnation: 1, Standing: directory.Standing{State: directory.Up}})
 		}
@@ -197,7 +197,7 @@ func TestMayStop(t *testing.T) {
 	for want, change := range map[string]func(*session.ClusterStatus){
 		"Any node may be stopped now.": func(*session.ClusterStatus) {},
 		"Stop no other node now.":      die,
-		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].CopiedBy = nil },
+		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
 		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []directory.Number{1} },
 	} {
 		st := three(2)

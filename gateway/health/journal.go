@@ -77,8 +77,8 @@ func (j *Journal) Look(d *directory.Directory, now int64) []Event {
 		}
 	}
 	j.moves(before, d, now)
-	if before.Copies != d.Copies {
-		j.add(Event{At: now, Say: fmt.Sprintf("Each key is to be on %d nodes", d.Copies)})
+	if before.ReplicationFactor != d.ReplicationFactor {
+		j.add(Event{At: now, Say: fmt.Sprintf("Each key is to be on %d nodes", d.ReplicationFactor)})
 	}
 	return j.news
 }

@@ -88,8 +88,8 @@ func diskFull(p *patient) *Finding {
 		Why: "Reads are answered. Make room on that disk, and writes go on by themselves."}
 }
 
-func fewCopies(p *patient) *Finding {
-	if !p.Vitals.FewCopies {
+func checkMinReplicas(p *patient) *Finding {
+	if !p.Vitals.TooFewReplicas {
 		return nil
 	}
 	return &Finding{Name: "few_copies", Level: Bad, Say: "Writes are refused: some keys have fewer copies than min-replicas-to-write asks for.",

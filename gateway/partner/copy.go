@@ -30,9 +30,9 @@ var errDiffers = errors.New("it differs from the original")
 
 // copied is the copy of another process's shards that this node keeps. What has come is acknowledged at once. A few records
 // are carried out at once too, the rest by a goroutine.
-type copied struct {
+type localReplica struct {
 	p    *Partners
-	of   directory.Copy
+	of   directory.Replica
 	sock netloop.Wire
 	end  atomic.Pointer[time.Time] // when its link ended, nil: it has not
 	// failed is why it is of no use, nil: it is of use.
@@ -63,27 +63,27 @@ type copied struct {
 	answer   []byte
 }
 
-func (c *copied) keep(s *standby.Standby) {
+func (c *localReplica) keep(s *standby.Standby) {
 	c.standby = s
 	c.weighed.Store(s)
 	s.ChargeTo(c.accounts())
 }
 
-func newCopied(of directory.Copy, sock net.Conn, p *Partners) *copied {
-	c := &copied{of: of, sock: &shared{Wire: netloop.NewWire(sock)}, p: p}
+func newLocalReplica(of directory.Replica, sock net.Conn, p *Partners) *localReplica {
+	c := &localReplica{of: of, sock: &shared{Wire: netloop.NewWire(sock)}, p: p}
 	c.keep(standby.New(shard.Makers(), p.former))
 	c.idle.L = &c.mu
 	return c
 }
 
 // take implements taker.
-func (c *copied) take(conn *netloop.Conn, in []byte) (used int, err error) {
+func (c *localReplica) take(conn *netloop.Conn, in []byte) (used int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.over || c.frozen {
 		return 0, errClosed
 	}
-	anew, others := false, c.p.o.Where.Load().Copies > 2
+	anew, others := false, c.p.o.Where.Load().ReplicationFactor > 2
 	for b := range frames(in) {
 		used += lengthBytes + len(b)
 		records, end := standby.Records(b)
@@ -126,7 +126,7 @@ func frames(in []byte) iter.Seq[[]byte] {
 }
 
 // acknowledge tells the owner how much has come.
-func (c *copied) acknowledge() error {
+func (c *localReplica) acknowledge() error {
 	b := binary.LittleEndian.AppendUint32(c.answer[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), c.received)
 	c.answer = binary.LittleEndian.AppendUint64(b, c.position)
@@ -135,7 +135,7 @@ func (c *copied) acknowledge() error {
 }
 
 // carryOut carries out a frame, now or later. The caller holds the mutex.
-func (c *copied) carryOut(b []byte) error {
+func (c *localReplica) carryOut(b []byte) error {
 	if !c.busy {
 		if done, err := c.standby.Now(b); done || err != nil {
 			return err
@@ -149,7 +149,7 @@ func (c *copied) carryOut(b []byte) error {
 }
 
 // work carries out the frames that wait.
-func (c *copied) work() {
+func (c *localReplica) work() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.frames) > 0 {
@@ -175,7 +175,7 @@ func (c *copied) work() {
 }
 
 // collect frees some of what the owner has deleted, unless the copy is in use, and tells whether there is more.
-func (c *copied) collect() (more bool) {
+func (c *localReplica) collect() (more bool) {
 	if !c.mu.TryLock() {
 		return false
 	}
@@ -184,7 +184,7 @@ func (c *copied) collect() (more bool) {
 }
 
 // goOn makes the copy of an earlier link this one's, as far as that had come.
-func (c *copied) goOn(before *copied) {
+func (c *localReplica) goOn(before *localReplica) {
 	if !before.stop() {
 		return // it was taken
 	}
@@ -199,14 +199,14 @@ func (c *copied) goOn(before *copied) {
 }
 
 // tell sends a frameHas. If the link is broken the copy is of use all the same.
-func (c *copied) tell(has []byte) {
+func (c *localReplica) tell(has []byte) {
 	out := binary.LittleEndian.AppendUint32(nil, uint32(len(has)+1))
 	if _, err := c.sock.Write(append(append(out, frameHas), has...)); err != nil {
 		c.sock.HangUp()
 	}
 }
 
-func (c *copied) frame(b []byte) error {
+func (c *localReplica) frame(b []byte) error {
 	if len(b) > 0 {
 		switch b[0] {
 		case frameAsk:
@@ -253,7 +253,7 @@ func (c *copied) frame(b []byte) error {
 }
 
 // ended implements taker. The copy stays.
-func (c *copied) ended(error) {
+func (c *localReplica) ended(error) {
 	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
 		c.p.o.Logger.Error("the copy of another node's shards is of no use: that node fills it anew", "member", c.of.Member, "error", *err)
 	}
@@ -263,14 +263,14 @@ func (c *copied) ended(error) {
 }
 
 // endedFor tells whether the link has ended so long ago.
-func (c *copied) endedFor(d time.Duration) bool {
+func (c *localReplica) endedFor(d time.Duration) bool {
 	t := c.end.Load()
 	return t != nil && time.Since(*t) >= d
 }
 
 // stop ends the copy once all that has come is carried out, and tells whether it had not ended before. Nothing is
 // acknowledged any more.
-func (c *copied) stop() bool {
+func (c *localReplica) stop() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.over
@@ -283,7 +283,7 @@ func (c *copied) stop() bool {
 }
 
 // with calls f with the mutex held, once all that has come is carried out. It returns false instead if the copy is over.
-func (c *copied) with(f func()) bool {
+func (c *localReplica) with(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.wanted++; c.wanted == 1 {
@@ -299,7 +299,7 @@ func (c *copied) with(f func()) bool {
 }
 
 // freeze ends the link of a copy whose owner was taken over from; false: the copy is over.
-func (c *copied) freeze() bool {
+func (c *localReplica) freeze() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.frozen = true
@@ -308,7 +308,7 @@ func (c *copied) freeze() bool {
 }
 
 // hand returns copies of shards once all that has come is carried out, and goes on without them.
-func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
+func (c *localReplica) hand(shards []int) (all map[int]replay.Shard, err error) {
 	all = map[int]replay.Shard{}
 	c.with(func() {
 		var note []byte // the owner's log says so too, but that may never come
@@ -329,7 +329,7 @@ func (c *copied) hand(shards []int) (all map[int]replay.Shard, err error) {
 }
 
 // part frees the copies of shards that their owner has given away, once this node has taken those that it was to have.
-func (c *copied) part(d *directory.Directory) {
+func (c *localReplica) part(d *directory.Directory) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.busy { // this is not worth a pause of the link, as with would make
@@ -347,14 +347,14 @@ func (c *copied) part(d *directory.Directory) {
 }
 
 // drop ends the copy, and frees it.
-func (c *copied) drop() {
+func (c *localReplica) drop() {
 	if c.stop() {
 		c.free()
 	}
 }
 
 // free frees a copy that has stopped. Its files stay.
-func (c *copied) free() {
+func (c *localReplica) free() {
 	c.standby.Close()
 	if err := c.disk.files.close(); err != nil {
 		c.p.o.Logger.Warn("the end of a copy may not be on the disk", "member", c.of.Member, "error", err)

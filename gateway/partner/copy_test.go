@@ -29,7 +29,7 @@ func TestLongAnswer(t *testing.T) {
 	if err := read(p.owner.links(), here, l); err != nil {
 		t.Fatal(err)
 	}
-	c := newCopied(directory.Copy{}, there, p.partner)
+	c := newLocalReplica(directory.Replica{}, there, p.partner)
 	defer c.drop()
 	go func() {
 		for c.acknowledge() == nil {

@@ -52,7 +52,7 @@ type stored struct {
 type keeper struct{ *Partners }
 
 // open gives a copy its files when its first link begins. recall: it goes on with what they have. The copy's goroutine calls it.
-func (k keeper) open(c *copied, recall bool) {
+func (k keeper) open(c *localReplica, recall bool) {
 	c.mu.Lock()
 	done := k.o.Disk.Dir == "" || c.disk != stored{}
 	c.mu.Unlock()
@@ -85,7 +85,7 @@ func (k keeper) open(c *copied, recall bool) {
 }
 
 // write writes frames as they have come. anew: with one of them the copy forgets what it had. The caller holds the copy's mutex.
-func (k keeper) write(c *copied, frames []byte, anew bool) {
+func (k keeper) write(c *localReplica, frames []byte, anew bool) {
 	f := c.disk.files
 	if f == nil || len(frames) == 0 {
 		return
@@ -102,14 +102,14 @@ func (k keeper) write(c *copied, frames []byte, anew bool) {
 }
 
 // add writes a frame that has not come by the copy's link. The caller holds the copy's mutex.
-func (k keeper) add(c *copied, frame []byte) {
+func (k keeper) add(c *localReplica, frame []byte) {
 	if f := c.disk.files; f != nil {
 		k.check(c, f.add(frame))
 	}
 }
 
 // check removes a copy's files after an error, so that nobody takes them for complete. The caller holds the copy's mutex.
-func (k keeper) check(c *copied, err error) {
+func (k keeper) check(c *localReplica, err error) {
 	if err == nil {
 		return
 	}
@@ -155,9 +155,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // counted returns the copies that the catalog counts.
-func (k keeper) counted(d *directory.Directory) (all []*copied) {
+func (k keeper) counted(d *directory.Directory) (all []*localReplica) {
 	for i := range d.Members {
-		if m, me := &d.Members[i], d.Me(); me != nil && m.Copied(me) {
+		if m, me := &d.Members[i], d.Me(); me != nil && m.HasInSyncReplica(me) {
 			if c := k.copyOf(m.Process); c != nil {
 				all = append(all, c)
 			}
@@ -184,7 +184,7 @@ func (k keeper) saveLent(d *directory.Directory) {
 
 // unsaved returns how many shards of a copy its files lack: 0 if the node has no disk, at least 1 while that has failed. If they lack none it
 // makes them durable. The copy's goroutine calls it.
-func (k keeper) unsaved(c *copied) (count uint64) {
+func (k keeper) unsaved(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Where.Load().Layout()) { // else the older files have them
@@ -213,7 +213,7 @@ func (k keeper) flush(f *files) error {
 
 // settled returns the epoch of the last directory that the node has followed. It is 0 while only the files of a copy may have shards that were handed
 // over from it. The copy's goroutine calls it.
-func (k keeper) settled(c *copied) uint64 {
+func (k keeper) settled(c *localReplica) uint64 {
 	epoch := k.followedEpoch()
 	c.mu.Lock()
 	handed := c.disk.handed
@@ -225,12 +225,12 @@ func (k keeper) settled(c *copied) uint64 {
 }
 
 // whole tells whether a copy has all shards of its owner.
-func whole(d *directory.Directory, c *copied) bool {
+func whole(d *directory.Directory, c *localReplica) bool {
 	return slices.Contains(d.InSync(c.of.Member), d.Me())
 }
 
 // due tells whether the files of a copy have become long, or have failed. The caller holds the copy's mutex.
-func (k keeper) due(c *copied) bool {
+func (k keeper) due(c *localReplica) bool {
 	if f := c.disk.files; f != nil {
 		return f.Bytes() > max(k.o.Disk.Least(), 2*c.disk.saved, 2*c.weighed.Load().Used())
 	}
@@ -238,7 +238,7 @@ func (k keeper) due(c *copied) bool {
 }
 
 // rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
-func (k keeper) rewrite(c *copied, d *directory.Directory) {
+func (k keeper) rewrite(c *localReplica, d *directory.Directory) {
 	if c.disk.files != nil && whole(d, c) && c.standby.UnsavedCount() == 0 {
 		c.disk.whole = d.Layout()
 	}
@@ -246,7 +246,7 @@ func (k keeper) rewrite(c *copied, d *directory.Directory) {
 }
 
 // renew begins to write a copy anew. Call it in copied.with.
-func (k keeper) renew(c *copied) {
+func (k keeper) renew(c *localReplica) {
 	var err error
 	if c.disk.saved = 0; c.disk.files == nil {
 		c.disk.files, err = newFiles(folder(k.o.Disk.Dir, c.of.Process))
@@ -259,7 +259,7 @@ func (k keeper) renew(c *copied) {
 }
 
 // piece writes the next piece of the shards that a copy's files lack; false: there is none. Call it in copied.with.
-func (k keeper) piece(c *copied) bool {
+func (k keeper) piece(c *localReplica) bool {
 	if c.disk.files == nil {
 		c.standby.Unsave() // which ends the walk
 		return false
@@ -273,7 +273,7 @@ func (k keeper) piece(c *copied) bool {
 }
 
 // save writes the shards of a copy that its files lack, and then removes the files that are not needed any more.
-func (k keeper) save(c *copied, d *directory.Directory) {
+func (k keeper) save(c *localReplica, d *directory.Directory) {
 	var was stored
 	var rest time.Duration
 	more, seen := true, uint64(0)

@@ -194,7 +194,7 @@ func TestRewriteHoldsNothingUp(t *testing.T) {
 	p.until("the partner is in sync", p.synced)
 	d := *p.where.Load()
 	d.Self, d.Members = 2, []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
-	d.Members[0].Copies[0] = directory.Copy{Member: 2, Process: 2}
+	d.Members[0].InSync[0] = directory.Replica{Member: 2, Process: 2}
 	k, c := keeper{p.partner}, p.partner.copyOf(1)
 	for _, lacks := range []uint64{shards, 0} {
 		c.with(func() {
@@ -222,7 +222,7 @@ func TestHandedIsNotReplaced(t *testing.T) {
 	}
 	defer handed[0].KS.Close()
 	p.partner.tidy(p.where.Load())
-	l := p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load()
+	l := p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load()
 	for _, want := range []uint64{0, p.where.Load().Epoch} {
 		if got, err := l.askNumber(t.Context(), frameFollowed); got != want || err != nil {
 			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
@@ -238,7 +238,7 @@ func TestNewestOrigin(t *testing.T) {
 	}
 	for _, newest := range []*replay.State{{Shards: at(2)}, {Parted: at(2)}} {
 		want := cmp.Or(newest.Shards[0].KS, newest.Parted[0].KS)
-		o := Origins{read: true, copies: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
+		o := Origins{read: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
 		got := o.Former(0, 2)
 		if got != want {
 			t.Error("the shard comes back without what its last owner has changed")

@@ -154,10 +154,10 @@ func Handed(dir string, by directory.Process, epochs map[int]uint64) (map[int]re
 
 // Origins finds the data with which a node has taken shards over, if its process has ended before that was among its own.
 type Origins struct {
-	Dir    string // Disk.Dir
-	Logger *slog.Logger
-	read   bool
-	copies []*replay.State
+	Dir      string // Disk.Dir
+	Logger   *slog.Logger
+	read     bool
+	replicas []*replay.State
 }
 
 // Former is persist.Options.Former. The first call reads all copies.
@@ -171,7 +171,7 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 		}
 	}
 	var newest map[int]replay.Shard
-	for _, c := range o.copies {
+	for _, c := range o.replicas {
 		if s, ok := c.Parted[n]; ok && s.Epoch == epoch {
 			delete(c.Parted, n)
 			return s.KS
@@ -194,7 +194,7 @@ func (o *Origins) load(path string) error {
 	}
 	all, err := l.End(nil, true).Take()
 	if err == nil {
-		if o.copies = append(o.copies, all); !taken {
+		if o.replicas = append(o.replicas, all); !taken {
 			(&replay.State{Shards: all.Shards}).Close()
 			all.Shards = nil
 		}
@@ -204,8 +204,8 @@ func (o *Origins) load(path string) error {
 
 // Close frees what Former has not returned.
 func (o *Origins) Close() {
-	for _, c := range o.copies {
+	for _, c := range o.replicas {
 		c.Close()
 	}
-	o.copies = nil
+	o.replicas = nil
 }

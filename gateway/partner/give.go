@@ -66,7 +66,7 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 // Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
 func (p *Partners) FailoverPending() bool {
 	d := p.o.Where.Load()
-	return slices.ContainsFunc(keeper{p}.counted(d), func(c *copied) bool {
+	return slices.ContainsFunc(keeper{p}.counted(d), func(c *localReplica) bool {
 		n := c.of.Member
 		return whole(d, c) && len(d.InSync(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
 			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n })
@@ -107,7 +107,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 		if len(lent) == 0 || m == nil || m.Process != o.at.Process || m.State != directory.Up {
 			return nil
 		}
-		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.Copied(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {
+		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {
 			continue
 		}
 		if _, err := o.fill(ctx, l); err != nil {

@@ -31,11 +31,11 @@ func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
 	d, h := p.o.Where.Load(), heir{p}
-	c := h.copy(of)
+	c := h.replicaOf(of)
 	if c == nil || !c.Freeze() {
 		return h.load(d, of)
 	}
-	return takeover.Take(d, of, c, h.copy, h.holders())
+	return takeover.Take(d, of, c, h.replicaOf, h.holders())
 }
 
 // load is Take for a copy that an earlier process of this node has left on the disk.
@@ -62,7 +62,7 @@ func (h heir) note(err error) {
 }
 
 // copy is takeover.Copies.
-func (h heir) copy(of directory.Process) takeover.Copy {
+func (h heir) replicaOf(of directory.Process) takeover.Replica {
 	if c := h.copyOf(of); c != nil {
 		return estate{c}
 	}
@@ -83,12 +83,12 @@ func (h heir) holders() takeover.Links {
 }
 
 // answer is a holder's part. c is its copy of the heir, whose goroutine calls it.
-func (h heir) answer(c *copied, kind byte, question []byte) []byte {
+func (h heir) answer(c *localReplica, kind byte, question []byte) []byte {
 	var s takeover.Share
 	if json.Unmarshal(question, &s) != nil || s.Of == c.of.Process {
 		return nil
 	}
-	answer, ok := takeover.Answer(c.standby, h.copy(s.Of), &s, kind == frameInherit)
+	answer, ok := takeover.Answer(c.standby, h.replicaOf(s.Of), &s, kind == frameInherit)
 	if !ok {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (h holder) Ask(s *takeover.Share, inherit bool) (answer takeover.Share, ok 
 func (h holder) End() { h.l.fail(errApart) }
 
 // estate is the copy of a dead process's log, as a takeover.Copy and a takeover.Log.
-type estate struct{ c *copied }
+type estate struct{ c *localReplica }
 
 // Freeze implements takeover.Copy.
 func (e estate) Freeze() bool { return e.c.freeze() }

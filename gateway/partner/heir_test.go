@@ -58,14 +58,14 @@ func newTrio(t *testing.T, behind int) *trio {
 	r.link = connect(t, 2, changelog.New(), r.holder)
 	one := &remoteReplica{}
 	one.link.Store(r.link)
-	r.heir.theirs[directory.Copy{Member: 3, Process: 3}] = one
+	r.heir.theirs[directory.Replica{Member: 3, Process: 3}] = one
 	return r
 }
 
 // assign makes a member the owner of all shards, and the node whose directory that is.
 func (r *trio) assign(owner directory.Number, epoch uint64, taken directory.Process) {
 	d := *r.where.Load()
-	d.Epoch, d.Self, d.Copies = d.Epoch+1, owner, 3
+	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
 	d.Former = []directory.Former{{Process: 1, Member: owner, Log: taken}}
 	a := directory.Assignment{Owner: owner, Since: 1, Epoch: epoch, Taken: taken, Bare: true}
 	a.Holders[0] = 3

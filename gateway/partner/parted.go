@@ -63,12 +63,12 @@ func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
 // that it may be there soon.
 func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
 	d := p.o.Where.Load()
-	if d.Copies <= 2 || d.Me() == nil {
+	if d.ReplicationFactor <= 2 || d.Me() == nil {
 		return nil, false
 	}
 	a := d.Assignments[shard]
 	from, c := d.Of(a.Taken), p.copyOf(a.Taken)
-	if a.Epoch != epoch+1 || !a.HandedOver() || from == nil || !from.Copied(d.Me()) || c == nil {
+	if a.Epoch != epoch+1 || !a.HandedOver() || from == nil || !from.HasInSyncReplica(d.Me()) || c == nil {
 		return nil, a.Epoch <= epoch
 	}
 	c.mu.Lock()
@@ -90,5 +90,5 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.
 func mutual(d *directory.Directory, with directory.Number) bool {
-	return slices.Contains(placement.Replicas(d.Members, with, d.Copies-1), d.Self)
+	return slices.Contains(placement.Replicas(d.Members, with, d.ReplicationFactor-1), d.Self)
 }

@@ -18,7 +18,7 @@ import (
 // partner is another node's process that is to have a copy of this node's shards.
 type remoteReplica struct {
 	p      *Partners
-	at     directory.Copy
+	at     directory.Replica
 	member directory.Member
 	// guest: it only gets the shards back that it has lent to this node.
 	guest   bool
@@ -59,7 +59,7 @@ const (
 )
 
 // begin begins to give the log to a partner. The caller holds p.mu.
-func (p *Partners) begin(m directory.Member, at directory.Copy, guest bool) *remoteReplica {
+func (p *Partners) begin(m directory.Member, at directory.Replica, guest bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(p.ctx)
 	one := &remoteReplica{p: p, at: at, member: m, guest: guest, cancel: cancel, news: make(chan struct{}, 1), gifts: make(chan gift)}
 	p.done.Go(func() {
@@ -217,7 +217,7 @@ func (o *remoteReplica) leave(ctx context.Context, l *link, why error) {
 		o.p.o.Logger.Warn("a partner has no copy of this node's shards any more", "partner", o.member.Name, "reason", why)
 	}
 	for o.p.ctx.Err() == nil {
-		err := o.p.o.Catalog.DropCopy(o.p.ctx, o.at, o.p.o.Alone(), !errors.Is(why, errFull))
+		err := o.p.o.Catalog.DropReplica(o.p.ctx, o.at, o.p.o.Alone(), !errors.Is(why, errFull))
 		if err == nil {
 			return
 		}
@@ -242,7 +242,7 @@ func (o *remoteReplica) join(ctx context.Context, l *link) (added bool, err erro
 			}
 			added = true
 		}
-		err = o.p.o.Catalog.AddCopy(ctx, o.at, o.kept(has))
+		err = o.p.o.Catalog.AddReplica(ctx, o.at, o.kept(has))
 		if err == nil {
 			o.has.Store(&has)
 			return true, nil
@@ -321,7 +321,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
 	bare := func(a directory.Assignment) bool {
-		return a.Owner == d.Self && a.Bare && (a.Lender == 0 || d.Copies > 2)
+		return a.Owner == d.Self && a.Bare && (a.Lender == 0 || d.ReplicationFactor > 2)
 	}
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil
@@ -331,8 +331,8 @@ func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 		o.warnFull()
 		return nil
 	}
-	if err == nil && d.Copies > 2 { // it is a holder until the others have them too
-		err = o.p.o.Catalog.AddCopy(ctx, o.at, o.kept(h))
+	if err == nil && d.ReplicationFactor > 2 { // it is a holder until the others have them too
+		err = o.p.o.Catalog.AddReplica(ctx, o.at, o.kept(h))
 	}
 	if err != nil {
 		return err

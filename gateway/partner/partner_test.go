@@ -43,10 +43,10 @@ type pair struct {
 }
 
 // AddCopy implements Catalog.
-func (p *pair) AddCopy(_ context.Context, at directory.Copy, has []directory.Kept) error {
+func (p *pair) AddReplica(_ context.Context, at directory.Replica, has []directory.Kept) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at != (directory.Copy{Member: 2, Process: 2}) || len(has) != shards {
+	if at != (directory.Replica{Member: 2, Process: 2}) || len(has) != shards {
 		p.t.Errorf("the catalog is told that %v has %v", at, has)
 	}
 	p.counts = true
@@ -54,7 +54,7 @@ func (p *pair) AddCopy(_ context.Context, at directory.Copy, has []directory.Kep
 }
 
 // DropCopy implements Catalog.
-func (p *pair) DropCopy(context.Context, directory.Copy, bool, bool) error {
+func (p *pair) DropReplica(context.Context, directory.Replica, bool, bool) error {
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,7 +66,7 @@ func (p *pair) DropCopy(context.Context, directory.Copy, bool, bool) error {
 func (p *pair) Cover(context.Context, []directory.Kept) error { return nil }
 
 // HandOver implements Catalog.
-func (p *pair) HandOver(context.Context, directory.Copy, []directory.Kept, bool) error {
+func (p *pair) HandOver(context.Context, directory.Replica, []directory.Kept, bool) error {
 	return errLacks
 }
 
@@ -96,7 +96,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
 	d := &directory.Directory{
-		Slots: directory.Even(shards), Epoch: 2, Self: 1, Copies: 2, LastProcess: 2,
+		Slots: directory.Even(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastProcess: 2,
 		Members: []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}, Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
@@ -296,7 +296,7 @@ func TestLargeValue(t *testing.T) {
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	l := p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load()
+	l := p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load()
 	const tries = 50 // this goroutine may not run often enough while one value travels
 	for try, ticks := 0, 0; ticks <= maxSilence; try++ {
 		if try == tries {
@@ -346,7 +346,7 @@ func TestLinksGoOn(t *testing.T) {
 			p.work(300)
 			p.owner.Tick()
 			before := p.owner.Stats()
-			p.owner.theirs[directory.Copy{Member: 2, Process: 2}].link.Load().fail(net.ErrClosed)
+			p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load().fail(net.ErrClosed)
 			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
 			if now := p.owner.Stats(); now.Filled != shards || now.Lapsed != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)

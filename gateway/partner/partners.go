@@ -25,10 +25,10 @@ import (
 
 // Catalog is what the cluster agrees on about the copies of this node's log. See cluster.Cluster.
 type Catalog interface {
-	AddCopy(ctx context.Context, at directory.Copy, has []directory.Kept) error
-	DropCopy(ctx context.Context, at directory.Copy, alone, retained bool) error
+	AddReplica(ctx context.Context, at directory.Replica, has []directory.Kept) error
+	DropReplica(ctx context.Context, at directory.Replica, alone, retained bool) error
 	Cover(ctx context.Context, has []directory.Kept) error
-	HandOver(ctx context.Context, to directory.Copy, shards []directory.Kept, lent bool) error
+	HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool) error
 }
 
 // Options make Partners.
@@ -72,9 +72,9 @@ type Partners struct {
 	swap sync.Mutex
 
 	mu     sync.Mutex
-	theirs map[directory.Copy]*remoteReplica // who get this node's log
-	ours   map[directory.Process]*copied     // of others' logs
-	parted map[int]parted                    // shards that this node has handed over
+	theirs map[directory.Replica]*remoteReplica // who get this node's log
+	ours   map[directory.Process]*localReplica  // of others' logs
+	parted map[int]parted                       // shards that this node has handed over
 	// partedBytes is what updateAccounts has charged for parted.
 	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
@@ -93,14 +93,14 @@ type tally struct {
 }
 
 // Stats returns the present figures.
-func (t *tally) Stats() session.CopyStats {
-	return session.CopyStats{Filled: t.filled.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
+func (t *tally) Stats() session.ReplicationStats {
+	return session.ReplicationStats{Filled: t.filled.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
 }
 
 // New returns Partners that have no links yet.
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
-	p := &Partners{o: o, theirs: map[directory.Copy]*remoteReplica{}, ours: map[directory.Process]*copied{}, parted: map[int]parted{}}
+	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.Process]*localReplica{}, parted: map[int]parted{}}
 	p.rested = map[directory.Number]directory.Process{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
@@ -125,14 +125,14 @@ func (p *Partners) Loops() []netloop.PostFunc {
 func (p *Partners) Stop() {
 	p.cancel()
 	p.mu.Lock()
-	copies := p.ours
+	replicas := p.ours
 	p.ours = nil
 	for _, was := range p.parted {
 		was.ks.Close()
 	}
 	p.parted = nil
 	p.mu.Unlock()
-	for _, c := range copies { // the order has no effect
+	for _, c := range replicas { // the order has no effect
 		c.drop()
 	}
 	p.done.Wait()
@@ -170,7 +170,7 @@ func (p *Partners) choose(d *directory.Directory) {
 	wanted, ready := wantedBy(d, p.theirs), true
 	maps.DeleteFunc(p.rested, func(n directory.Number, was directory.Process) bool {
 		m := d.Member(n)
-		return m == nil || !m.Resting && m.Process == was || !wanted[directory.Copy{Member: n, Process: m.Process}]
+		return m == nil || !m.Resting && m.Process == was || !wanted[directory.Replica{Member: n, Process: m.Process}]
 	})
 	for at, stays := range wanted { // the order has no effect
 		m, one := d.Member(at.Member), p.theirs[at]
@@ -195,23 +195,23 @@ func (p *Partners) choose(d *directory.Directory) {
 }
 
 // wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
-func wantedBy(d *directory.Directory, theirs map[directory.Copy]*remoteReplica) map[directory.Copy]bool {
-	wanted := map[directory.Copy]bool{}
+func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
+	wanted := map[directory.Replica]bool{}
 	if d.Me() == nil {
 		return wanted
 	}
 	for _, a := range d.Assignments {
 		if lender := d.Member(a.Lender); a.Owner == d.Self && lender != nil && lender.State == directory.Up {
-			wanted[directory.Copy{Member: lender.Number, Process: lender.Process}] = false
+			wanted[directory.Replica{Member: lender.Number, Process: lender.Process}] = false
 		}
 	}
-	missing := d.Copies - 1
+	missing := d.ReplicationFactor - 1
 	for _, n := range placement.Replicas(d.Members, d.Self, len(d.Members)) {
 		if missing <= 0 {
 			break
 		}
 		m := d.Member(n)
-		at := directory.Copy{Member: n, Process: m.Process}
+		at := directory.Replica{Member: n, Process: m.Process}
 		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Resting {
 			missing--
 		}
@@ -281,7 +281,7 @@ func (p *Partners) prune(d *directory.Directory) {
 		m := d.Member(c.of.Member)
 		switch {
 		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
-		case m != nil && m.Process == process && (m.Copied(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
+		case m != nil && m.Process == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:
 			delete(p.ours, process)
@@ -316,15 +316,15 @@ func (p *Partners) Tick() (backlogBytes int64) {
 // Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.
 func (p *Partners) Collect(budget time.Duration) {
 	p.mu.Lock()
-	copies := slices.Collect(maps.Values(p.ours))
+	replicas := slices.Collect(maps.Values(p.ours))
 	p.mu.Unlock()
-	for end := time.Now().Add(budget); len(copies) > 0 && time.Now().Before(end); runtime.Gosched() {
-		copies = slices.DeleteFunc(copies, func(c *copied) bool { return !c.collect() })
+	for end := time.Now().Add(budget); len(replicas) > 0 && time.Now().Before(end); runtime.Gosched() {
+		replicas = slices.DeleteFunc(replicas, func(c *localReplica) bool { return !c.collect() })
 	}
 }
 
 // take makes c the copy of a process's log, with all that an earlier link has brought; false: there are none any more.
-func (p *Partners) take(c *copied) bool {
+func (p *Partners) take(c *localReplica) bool {
 	p.swap.Lock()
 	defer p.swap.Unlock()
 	if before := p.copyOf(c.of.Process); before != nil {
@@ -341,7 +341,7 @@ func (p *Partners) take(c *copied) bool {
 // Accept takes the log of another member's process from a link. It goes on with an earlier copy, if there is one: the process opens
 // another link only when the catalog does not count that any more.
 func (p *Partners) Accept(from *directory.Member, sock net.Conn) {
-	c := newCopied(directory.Copy{Member: from.Number, Process: from.Process}, sock, p)
+	c := newLocalReplica(directory.Replica{Member: from.Number, Process: from.Process}, sock, p)
 	if !p.take(c) {
 		c.drop()
 		sock.Close()
@@ -379,7 +379,7 @@ func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	d := p.o.Where.Load()
 	a, me := &d.Assignments[shard], d.Me()
 	owner := d.Member(a.Owner)
-	if me == nil || owner == nil || !owner.Copied(me) {
+	if me == nil || owner == nil || !owner.HasInSyncReplica(me) {
 		return false
 	}
 	c := p.copyOf(owner.Process)
@@ -398,7 +398,7 @@ func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 }
 
 // copyOf returns the copy of a process's log, nil if there is none.
-func (p *Partners) copyOf(process directory.Process) *copied {
+func (p *Partners) copyOf(process directory.Process) *localReplica {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.ours[process]

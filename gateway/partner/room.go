@@ -33,7 +33,7 @@ type Memory struct {
 // accounts returns where the memory of a replica is charged. The replica is data if the topology wants it on this node.
 // Otherwise it is in transit: it is only kept until its successor is in sync or its shards have been promoted, and
 // evicting keys for it would be a permanent loss for a temporary need.
-func (c *copied) accounts() replay.Accounts {
+func (c *localReplica) accounts() replay.Accounts {
 	node, d := c.p.o.Memory.Node, c.p.o.Where.Load()
 	if node == nil {
 		return replay.Accounts{}

@@ -32,8 +32,8 @@ type Cluster interface {
 }
 
 // Copying is what a Cluster implements whose shards have copies.
-type Copying interface {
-	Copying() CopyStats
+type ReplicaSource interface {
+	ReplicationStats() ReplicationStats
 	// Peek calls f with this node's copy of another node's shard, and returns what that does. It never waits, and returns false if
 	// there is no copy that is up to date. f must not change it.
 	Peek(shard int, f func(*keyspace.Keyspace) bool) bool
@@ -43,7 +43,7 @@ type Copying interface {
 type Flushing interface{ Flusher() *marks.Flusher }
 
 // CopyStats counts how copies came to what they have.
-type CopyStats struct {
+type ReplicationStats struct {
 	// Sent and Unsent are keys of the copies that are being made for partners.
 	Sent, Unsent int64
 
@@ -133,7 +133,7 @@ type ClusterStatus struct {
 	JoinCommand string `json:"join_command"`
 	// Losses are the losses of data that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
-	CopiesStatus
+	ReplicationStatus
 }
 
 // LossStatus is a directory.Loss.
@@ -161,9 +161,9 @@ type LossAcknowledger interface {
 }
 
 // CopiesStatus is what a cluster has of copies.
-type CopiesStatus struct {
-	Copies    int              `json:"copies"`    // how many nodes are to have each shard, its owner included
-	Takeovers []TakeoverStatus `json:"takeovers"` // the last ones, the latest last
+type ReplicationStatus struct {
+	ReplicationFactor int              `json:"copies"`    // how many nodes are to have each shard, its owner included
+	Takeovers         []TakeoverStatus `json:"takeovers"` // the last ones, the latest last
 }
 
 // TakeoverStatus tells that a node has taken over what another one had.
@@ -214,7 +214,7 @@ type Holding struct {
 	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
 	Rests bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
-	CopiedBy []directory.Number `json:"copied_by"`
+	InSync   []directory.Number `json:"copied_by"`
 	FilledAt []directory.Number `json:"filled_at"`
 	// FilledUntil is about when those will have all, 0: that is not known.
 	FilledUntil int64 `json:"filled_until"`
@@ -288,7 +288,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 		ID: d.ClusterID, Name: d.Cluster, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]directory.Number{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
-		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, CopiesStatus: CopiesStatus{Copies: d.Copies, Takeovers: []TakeoverStatus{}},
+		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Takeovers: []TakeoverStatus{}},
 	}
 	for _, t := range d.Takeovers {
 		st.Takeovers = append(st.Takeovers, TakeoverStatus(t))
@@ -321,7 +321,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			StreamPort: m.StreamPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
 		}
-		st.Nodes[i].CopiedBy, st.Nodes[i].FilledAt = copiesOf(d, m)
+		st.Nodes[i].InSync, st.Nodes[i].FilledAt = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
 			if by := d.Member(c.Member); by != nil && by.State != directory.Down {
 				st.Nodes[i].StaleAt = by.Number
@@ -336,7 +336,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func copiesOf(d *directory.Directory, m *directory.Member) (has, filled []directory.Number) {
+func replicasOf(d *directory.Directory, m *directory.Member) (has, filled []directory.Number) {
 	has, filled = []directory.Number{}, []directory.Number{}
 	for _, c := range d.InSync(m.Number) {
 		has = append(has, c.Number)
@@ -344,7 +344,7 @@ func copiesOf(d *directory.Directory, m *directory.Member) (has, filled []direct
 	if m.State == directory.Down || m.Resting {
 		return has, filled
 	}
-	for _, n := range placement.Replicas(d.Members, m.Number, d.Copies-1) {
+	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
 		if !slices.Contains(has, n) && fills(d, m, d.Member(n)) {
 			filled = append(filled, n)
 		}
@@ -358,7 +358,7 @@ func fills(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
 		return a.Owner == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
 	}
-	return !replica.Resting && (!m.Copied(replica) || slices.ContainsFunc(d.Assignments, due))
+	return !replica.Resting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
 }
 
 // Unreachable is the state of a node that does not answer, and that the catalog has not

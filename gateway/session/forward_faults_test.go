@@ -168,7 +168,7 @@ func TestCopyTakesOver(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tr := newTroupe(t, 3, portable)
 		tr.change(func(d *directory.Directory) {
-			d.Copies, d.Members[1].Copies[0] = 2, directory.Copy{Member: 3, Process: 3}
+			d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, Process: 3}
 		})
 		for i := range tr.nodes {
 			tr.follow(i)
@@ -191,7 +191,7 @@ func TestCopyTakesOver(t *testing.T) {
 		tr.follow(2)
 		time.Sleep(20 * time.Millisecond)
 		tr.change(func(d *directory.Directory) {
-			d.Members[1].Copies, d.Members[1].Process = [directory.MaxCopies - 1]directory.Copy{}, 4
+			d.Members[1].InSync, d.Members[1].Process = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 			for i := range d.Assignments {
 				if p := &d.Assignments[i]; p.Owner == 2 {
 					p.Owner, p.Epoch, p.Bare = 3, p.Epoch+1, true

@@ -10,12 +10,12 @@ import (
 // A copy that is in sync has all that was acknowledged, and perhaps writes that are about to be. If the catalog drops it, this node
 // hears so before its lease ends. So a reply is never older than a lease is long.
 func (s *Session) readFromReplica(c keyCommand) bool {
-	copies, ok := s.Server.Cluster.(Copying)
+	replicas, ok := s.Server.Cluster.(ReplicaSource)
 	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 { // else an earlier command may still change the key
 		return false
 	}
 	env := s.Server.Env
-	return copies.Peek(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
+	return replicas.Peek(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
 		s.w.req = engine.Request{Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: s.Replies.out(), Now: s.w.clock()}
 		return env.ReadFromReplica(ks, &s.w.req)
 	})

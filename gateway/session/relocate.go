@@ -115,6 +115,6 @@ func displaced(before, d *directory.Directory) bool {
 	}
 	return slices.ContainsFunc(d.Members, func(m directory.Member) bool {
 		was := before.Member(m.Number)
-		return m.State == directory.Down && (was == nil || was.State != directory.Down || was.Copies != m.Copies)
+		return m.State == directory.Down && (was == nil || was.State != directory.Down || was.InSync != m.InSync)
 	})
 }

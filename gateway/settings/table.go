@@ -193,7 +193,7 @@ var table = slices.Concat([]parameter{
 	{name: "sanitize-dump-payload", kind: choice{"no", "yes", "clients"}, start: "no", kept: "payloads and files are always checked, whatever it says"},
 
 	// Replication. Where there are too few copies a demand for some stops all writes, as in Redis.
-	{name: "copies", kind: integer{min: 1, max: directory.MaxCopies}, start: strconv.Itoa(directory.DefaultCopies)},
+	{name: "copies", kind: integer{min: 1, max: directory.MaxReplicationFactor}, start: strconv.Itoa(directory.DefaultReplicationFactor)},
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(directory.DefaultReplaceAfter)},
 	// The seconds for which an event loop or shard may be blocked before its node fails over; 0 means never.
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, start: strconv.Itoa(DefaultStallTimeout)},

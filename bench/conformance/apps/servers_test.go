@@ -53,5 +53,5 @@ func settled(addr string) bool {
 	var st session.ClusterStatus
 	v, _ := c.Do(patience, "TROUPE", "STATUS")
 	return json.Unmarshal(v.Text, &st) == nil && len(st.Nodes) == nodes && len(st.Moves) == 0 &&
-		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Shards < len(st.Shards)/nodes || len(n.CopiedBy) == 0 })
+		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Shards < len(st.Shards)/nodes || len(n.InSync) == 0 })
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Copy is what a node has of another process's log.
-type Copy interface {
+type Replica interface {
 	// Freeze makes the copy take nothing more from its owner; false: the copy has ended.
 	Freeze() bool
 	// With calls f once all that has come is carried out, unless the copy has ended.
@@ -33,7 +33,7 @@ type Log interface {
 }
 
 // Copies returns a node's copy of a process's log, nil if it has none.
-type Copies func(directory.Process) Copy
+type ReplicaLookup func(directory.Process) Replica
 
 // Link leads from the heir to a partner.
 type Link interface {
@@ -89,7 +89,7 @@ func (links Links) EndHolders(d *directory.Directory, of directory.Process) {
 }
 
 // Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
-func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (*replay.State, error) {
+func Take(d *directory.Directory, of directory.Process, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
 	all, err := gather(d, of, c, copies, links)
 	if all != nil {
 		all.Outcomes = append(recall(d, of, copies), all.Outcomes...)
@@ -98,7 +98,7 @@ func Take(d *directory.Directory, of directory.Process, c Copy, copies Copies, l
 }
 
 // gather is Take for the shards, and the sagas of the logs that these come from.
-func gather(d *directory.Directory, of directory.Process, c Copy, copies Copies, links Links) (all *replay.State, err error) {
+func gather(d *directory.Directory, of directory.Process, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
 	missing := lacks(d, c, Shards(d, of, 0))
 	if len(missing) == 0 {
 		share(c, links.holders(d, of))
@@ -122,7 +122,7 @@ func gather(d *directory.Directory, of directory.Process, c Copy, copies Copies,
 
 // recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
 // without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
-func recall(d *directory.Directory, of directory.Process, copies Copies) (committed []replay.Outcome) {
+func recall(d *directory.Directory, of directory.Process, copies ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.Former {
 		before := copies(f.Process)
 		if f.Log != of || f.Process == of || f.As != f.Process || before == nil {
@@ -140,7 +140,7 @@ func recall(d *directory.Directory, of directory.Process, copies Copies) (commit
 }
 
 // lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
-func lacks(d *directory.Directory, c Copy, epochs map[int]uint64) map[int]uint64 {
+func lacks(d *directory.Directory, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.With(func(l Log) {
 		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].IsIn(l.Standby().Kept(n)) })
@@ -149,7 +149,7 @@ func lacks(d *directory.Directory, c Copy, epochs map[int]uint64) map[int]uint64
 }
 
 // share makes c and the holders' copies the same.
-func share(c Copy, holders []*holder) {
+func share(c Replica, holders []*holder) {
 	has := map[*holder]uint64{}
 	for _, h := range holders {
 		c.With(func(l Log) { h.share.Position = l.Position() })
@@ -176,7 +176,7 @@ func (h *holder) ask(inherit bool) (answer Share, ok bool) {
 
 // Answer is a holder's part. dead is its copy of the dead process's log, heir that of the heir's, which the caller may use. With inherits
 // the first becomes a part of the second. false is a refusal.
-func Answer(heir *standby.Standby, dead Copy, s *Share, inherits bool) (answer Share, ok bool) {
+func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (answer Share, ok bool) {
 	if dead == nil || !dead.Freeze() {
 		return Share{}, false
 	}
@@ -193,7 +193,7 @@ func Answer(heir *standby.Standby, dead Copy, s *Share, inherits bool) (answer S
 }
 
 // inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
-func inherit(into *standby.Standby, dead Copy, of directory.Process, epochs map[int]uint64) error {
+func inherit(into *standby.Standby, dead Replica, of directory.Process, epochs map[int]uint64) error {
 	all, err := dead.End()
 	if err == nil {
 		into.Inherit(all, uint64(of), epochs)
