@@ -32,14 +32,14 @@ func (n *Node) Follow(d *directory.Directory) bool {
 	}
 	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self
 	for i, h := range n.Env.Shards {
-		if assigned := d.Assignments[i]; assigned.Owner != d.Self && (first || before.Assignments[i] != assigned) {
-			owner := elsewhere(assigned.Owner)
-			h.Settle(owner) // at once, so that no more commands are sent to the shard
+		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
+			primary := elsewhere(assigned.Primary)
+			h.Settle(primary) // at once, so that no more commands are sent to the shard
 			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
 			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.Taken == d.Me().Process
-			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, owner, handed) }))
+			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}
 	handed := n.handedOver(before, d) // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
@@ -49,7 +49,7 @@ func (n *Node) Follow(d *directory.Directory) bool {
 		}
 	}
 	for i, h := range n.Env.Shards {
-		if assigned := d.Assignments[i]; assigned.Owner == d.Self && (first || before.Assignments[i] != assigned) {
+		if assigned := d.Assignments[i]; assigned.Primary == d.Self && (first || before.Assignments[i] != assigned) {
 			from := handed[assigned.Taken]
 			if !assigned.HandedOver() {
 				from = n.takenOver(d, assigned.Taken)
@@ -64,11 +64,11 @@ func (n *Node) Follow(d *directory.Directory) bool {
 
 // elsewhere returns the owner as a Handle names it: a shard without an owner is not on
 // this node either.
-func elsewhere(owner directory.Number) directory.Number {
-	if owner == 0 {
+func elsewhere(primary directory.Number) directory.Number {
+	if primary == 0 {
 		return directory.MaxMembers
 	}
-	return owner
+	return primary
 }
 
 // arrival tells how a shard comes to this node.
@@ -165,8 +165,8 @@ func countKeys(e *engine.Engine) {
 
 // leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
 // copy. It sets the owner again, as an enter may have run since Follow did.
-func (n *Node) leave(h *shard.Handle, e *engine.Engine, owner directory.Number, handed bool) {
-	h.Settle(owner)
+func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.Number, handed bool) {
+	h.Settle(primary)
 	if kept := n.takeKept(h.Index); kept.Data != nil { // which has moved away before the last process ended
 		defer kept.Past.Came(h.Index)
 		kept.Data.Close()

@@ -54,7 +54,7 @@ func (r *following) is(open bool, epoch uint64, keys int) {
 			r.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys", e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
 		}
 	})
-	if owner := r.node.Env.Shards[0].Owner(); open != (owner == 0) {
+	if owner := r.node.Env.Shards[0].RemotePrimary(); open != (owner == 0) {
 		r.t.Errorf("commands go to %d, open: %v", owner, open)
 	}
 }
@@ -67,8 +67,8 @@ func (r *following) put() {
 }
 
 var (
-	ours   = directory.Assignment{Owner: 1, Epoch: 5}
-	theirs = directory.Assignment{Owner: 2, Epoch: 5}
+	ours   = directory.Assignment{Primary: 1, Epoch: 5}
+	theirs = directory.Assignment{Primary: 2, Epoch: 5}
 )
 
 // What stays here keeps its data, also while it moves away and if that is given up.
@@ -76,11 +76,11 @@ func TestPlaceStays(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.put()
 	r.is(true, 5, 1)
-	r.to(directory.Assignment{Owner: 1, Epoch: 5, To: 2, MoveID: 7})
+	r.to(directory.Assignment{Primary: 1, Epoch: 5, To: 2, MoveID: 7})
 	r.is(true, 5, 1)
 	r.to(ours)
 	r.is(true, 5, 1)
-	r.to(directory.Assignment{Owner: 2, Epoch: 6})
+	r.to(directory.Assignment{Primary: 2, Epoch: 6})
 	r.is(false, 0, 0)
 }
 
@@ -114,7 +114,7 @@ func (r *following) take(move uint64, chunks [][]byte) {
 // What has moved here opens with what has come; not at all if some of it is missing;
 // and empty if it was lost meanwhile, which the catalog knows.
 func TestPlaceArrives(t *testing.T) {
-	moving := directory.Assignment{Owner: 2, Epoch: 5, To: 1, MoveID: 7}
+	moving := directory.Assignment{Primary: 2, Epoch: 5, To: 1, MoveID: 7}
 	all := chunks(t, 7)
 	for _, c := range []struct {
 		name   string
@@ -139,7 +139,7 @@ func TestPlaceArrives(t *testing.T) {
 			r.take(7, c.chunks)
 			r.is(false, 0, 0)
 			r.next(func(d *directory.Directory) {
-				d.Assignments[0] = directory.Assignment{Owner: 1, Epoch: 6, Since: 6, Brought: 7}
+				d.Assignments[0] = directory.Assignment{Primary: 1, Epoch: 6, Since: 6, Brought: 7}
 				c.then(d)
 			})
 			r.is(c.open, 6, c.keys)
@@ -147,9 +147,9 @@ func TestPlaceArrives(t *testing.T) {
 				t.Errorf("it is said to have %d keys", n)
 			}
 			// And if it has been elsewhere, and was lost there.
-			r.to(directory.Assignment{Owner: 2, Epoch: 7})
+			r.to(directory.Assignment{Primary: 2, Epoch: 7})
 			r.is(false, 0, 0)
-			r.to(directory.Assignment{Owner: 1, Epoch: 8, LostAt: 10})
+			r.to(directory.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
 			r.is(true, 8, 0)
 		})
 	}
@@ -160,7 +160,7 @@ func TestPlaceArrives(t *testing.T) {
 func TestPlaceKeepsNothingOld(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.put()
-	r.to(directory.Assignment{Owner: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
+	r.to(directory.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
 	r.is(true, 8, 0)
 	r.put()
 	r.is(true, 8, 1)
@@ -183,10 +183,10 @@ func (r *following) quick(list ...directory.Assignment) {
 // and never serves under an epoch that is over.
 func TestPlaceInQuickTurns(t *testing.T) {
 	here := func(epoch uint64) directory.Assignment {
-		return directory.Assignment{Owner: 1, Epoch: epoch, LostAt: int64(epoch)}
+		return directory.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
 	}
 	there := func(epoch uint64) directory.Assignment {
-		return directory.Assignment{Owner: 2, Epoch: epoch, LostAt: int64(epoch)}
+		return directory.Assignment{Primary: 2, Epoch: epoch, LostAt: int64(epoch)}
 	}
 	for _, first := range []directory.Assignment{ours, theirs} {
 		r := newFollowing(t, first)
@@ -207,9 +207,9 @@ func TestPlaceInQuickTurns(t *testing.T) {
 	}
 	// What a move has brought is of no use once the shard is elsewhere again.
 	r := newFollowing(t, theirs)
-	r.to(directory.Assignment{Owner: 2, Epoch: 5, To: 1, MoveID: 7})
+	r.to(directory.Assignment{Primary: 2, Epoch: 5, To: 1, MoveID: 7})
 	r.take(7, chunks(t, 7))
-	r.quick(directory.Assignment{Owner: 1, Epoch: 6, Since: 6, Brought: 7}, there(7))
+	r.quick(directory.Assignment{Primary: 1, Epoch: 6, Since: 6, Brought: 7}, there(7))
 	r.is(false, 0, 0)
 	r.on(0, func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {
@@ -223,7 +223,7 @@ func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
 	r := &following{rig: newLoggingRig(t, 1, log)}
 	r.d = directory.Directory{
-		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Owner: 1, Epoch: 1}},
+		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Primary: 1, Epoch: 1}},
 		Members: []directory.Member{{Number: 1, Process: 1, Incarnation: 1}},
 	}
 	set := func(field int) uint64 {

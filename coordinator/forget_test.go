@@ -55,7 +55,7 @@ func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 	r.change(func(d *directory.Directory) {
 		d.Members[2].State, d.LastProcess = directory.Up, 4
 		d.Members = append(d.Members, directory.Member{Number: 4, Process: 4})
-		d.Assignments[nowhere] = directory.Assignment{Owner: 4, Epoch: 1}
+		d.Assignments[nowhere] = directory.Assignment{Primary: 4, Epoch: 1}
 	})
 	h := &byHand{r: r}
 	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(there), "1", r.nameAt(down), "2", r.nameAt(nowhere), "3"}), h, nil)

@@ -79,7 +79,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	}
 	d := *r.node.Env.Where.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[down] = directory.Assignment{Owner: 2, Epoch: 2}
+	d.Assignments[down] = directory.Assignment{Primary: 2, Epoch: 2}
 	if r.node.Follow(&d); !batched(down) {
 		t.Error("a call is not batched after its shard has failed over")
 	}

@@ -42,7 +42,7 @@ func (a *shardAvailability) follow(d *directory.Directory) {
 	a.dir, a.primaries = d, a.primaries[:0]
 	for i := range d.Members {
 		m := &d.Members[i]
-		isPrimary := func(s directory.Assignment) bool { return s.Owner == m.Number }
+		isPrimary := func(s directory.Assignment) bool { return s.Primary == m.Number }
 		if m.Number != d.Self && slices.ContainsFunc(d.Assignments, isPrimary) {
 			a.primaries = append(a.primaries, m)
 		}
@@ -60,7 +60,7 @@ func (a *shardAvailability) allowsCommand(n *Coordinators, cmd *command.Info, ar
 }
 
 func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
-	primary := a.dir.Member(a.dir.Assignments[n.env.ShardOf(key)].Owner)
+	primary := a.dir.Member(a.dir.Assignments[n.env.ShardOf(key)].Primary)
 	return primary != nil && (primary.Number == a.dir.Self || !n.unavailable(primary))
 }
 

@@ -244,8 +244,8 @@ func (n *Coordinators) Unwatch(watches []saga.Watch) {
 func (n *Coordinators) at(name []byte, here func(*engine.Engine, *keyspace.Key), db int, there func(directory.Number, int)) {
 	d := n.env.Where.Load()
 	index := n.env.ShardOf(name)
-	if owner := d.Assignments[index].Owner; owner != d.Self {
-		there(owner, index)
+	if primary := d.Assignments[index].Primary; primary != d.Self {
+		there(primary, index)
 		return
 	}
 	n.base.Run(index, func(e *engine.Engine) {

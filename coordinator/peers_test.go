@@ -103,7 +103,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	d := &directory.Directory{
 		Slots: directory.Even(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
 		Members:     []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}, {Number: 3, Process: 3, Standing: directory.Standing{State: directory.Down}}},
-		Assignments: []directory.Assignment{here: {Owner: 1, Epoch: 1}, there: {Owner: 2, Epoch: 1}, down: {Owner: 3, Epoch: 1}, nowhere: {}},
+		Assignments: []directory.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
 	}
 	r.node.Follow(d)
 	for i := range r.node.Env.Shards {

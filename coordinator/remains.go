@@ -62,7 +62,7 @@ func (n *Node) takenOver(d *directory.Directory, of directory.Process) *Remains 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
 func (r *Remains) Keep(d *directory.Directory, of directory.Process) {
 	for i, a := range d.Assignments {
-		if a.Owner != d.Self || a.Taken != of {
+		if a.Primary != d.Self || a.Taken != of {
 			kept := r.Take(i)
 			kept.drop()
 		}
@@ -73,7 +73,7 @@ func (r *Remains) Keep(d *directory.Directory, of directory.Process) {
 func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]*Remains {
 	shards := map[directory.Process][]int{}
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.Taken] = append(shards[a.Taken], i)
 		}
 	}

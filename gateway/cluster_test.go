@@ -21,7 +21,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Owner: directory.Number(i%n + 1), Epoch: 1}
+		d.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

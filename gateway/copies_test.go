@@ -104,7 +104,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		var owned [4]int
 		d = nodes[0].Node.Env.Where.Load()
 		for _, a := range d.Assignments {
-			owned[a.Owner]++
+			owned[a.Primary]++
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
@@ -112,7 +112,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Where.Load().Self == next })].Node.Env.Memory
 	key := func(of directory.Number, i int) string {
 		for tag := 0; ; tag++ {
-			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Owner == of {
+			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
 				return k
 			}
 		}
@@ -158,7 +158,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	d.Me().Process, d.Me().Incarnation = d.LastProcess+1, 0
 	for i := range d.Assignments {
-		d.Assignments[i].Owner = heir.Node.Env.Where.Load().Self
+		d.Assignments[i].Primary = heir.Node.Env.Where.Load().Self
 	}
 	owner.Follow(&d)
 	for _, h := range owner.Node.Env.Shards {
@@ -198,7 +198,7 @@ func TestCopies(t *testing.T) {
 			t.Fatal("there is no copy: ", err)
 		}
 		for n, h := range g.Node.Env.Shards {
-			if d.Assignments[n].Owner != d.Members[i].Number {
+			if d.Assignments[n].Primary != d.Members[i].Number {
 				continue
 			}
 			h.Call(func(e *engine.Engine) {

@@ -200,7 +200,7 @@ func (k *keeper) last(ctx context.Context) (err error) {
 	awaitOpen(ctx, k.g)
 	var shards []*shard.Handle
 	for _, h := range k.g.Node.Env.Shards {
-		if h.Owner() == 0 {
+		if h.RemotePrimary() == 0 {
 			shards = append(shards, h)
 		}
 	}
@@ -233,7 +233,7 @@ func awaitOpen(ctx context.Context, g *Gateway) {
 	}
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealFor; time.Sleep(time.Millisecond) {
 		d := g.member.Directory()
-		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.Owner() != 0 }) {
+		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }) {
 			return
 		}
 	}

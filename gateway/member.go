@@ -258,7 +258,7 @@ func (m *member) compare() {
 func (m *member) loads() (loads []catalog.ShardLoad) {
 	d := m.g.Node.Env.Where.Load()
 	for i, h := range m.g.Node.Env.Shards {
-		if d.Mine(i) && h.Owner() == 0 {
+		if d.Mine(i) && h.RemotePrimary() == 0 {
 			resident := h.Engine.Resident.Load()
 			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, Work: int64(m.g.Server.Samples.Work.Of(i))})
 		}
@@ -327,7 +327,7 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, v := range r.Moves {
 		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
-			if n := st.Node(st.Shards[v.Shard].Owner); n != nil && len(n.FilledAt) > 0 {
+			if n := st.Node(st.Shards[v.Shard].Primary); n != nil && len(n.FilledAt) > 0 {
 				n.FilledUntil = max(n.FilledUntil, now+v.Age*v.KeysLeft/v.Keys)
 			}
 		}
@@ -344,7 +344,7 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 func keysOf(st *session.ClusterStatus, n directory.Number) (keys int64) {
 	for i := range st.Shards {
 		switch s := &st.Shards[i]; {
-		case s.Owner != n:
+		case s.Primary != n:
 		case s.Keys == session.Unknown:
 			return session.Unknown
 		default:

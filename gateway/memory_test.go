@@ -139,7 +139,7 @@ func settledOn(t *testing.T, g *gateway.Gateway, nodes int) {
 	eventually(t, "the shards to be balanced and replicated", func() bool {
 		d, owned := g.Node.Env.Where.Load(), map[directory.Number]int{}
 		for _, a := range d.Assignments {
-			if owned[a.Owner]++; a.To != 0 || a.Bare || len(d.InSync(a.Owner)) != 1 || owned[a.Owner] > len(d.Assignments)/nodes {
+			if owned[a.Primary]++; a.To != 0 || a.Bare || len(d.InSync(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
 				return false
 			}
 		}

@@ -65,7 +65,7 @@ func (m *movers) follow(d *directory.Directory) {
 	}
 	for i, p := range d.Assignments {
 		v := m.live[i]
-		if v == nil && p.To != 0 && (p.Owner == d.Self || p.To == d.Self) {
+		if v == nil && p.To != 0 && (p.Primary == d.Self || p.To == d.Self) {
 			v = newMover(m, i)
 			m.live[i] = v
 			m.done.Go(v.run)

@@ -35,7 +35,7 @@ func (v *mover) carry(actions []migrate.Action) {
 
 // send sends a frame to the other end. It may be lost.
 func (v *mover) send(f *migrate.Frame) {
-	to := v.begun.Owner
+	to := v.begun.Primary
 	body := f.Body
 	switch f.Kind {
 	case migrate.FrameChunk:

@@ -15,7 +15,7 @@ import (
 // keyAt returns a key whose shard is at a node.
 func (s *stage) keyAt(node directory.Number, name string) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Owner == node {
+		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Primary == node {
 			return key
 		}
 	}

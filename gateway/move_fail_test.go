@@ -147,7 +147,7 @@ func TestMoveUndecided(t *testing.T) {
 	if err := <-set; err != nil {
 		t.Error(err)
 	}
-	if s.abort != 1 || s.assigned(s.shardOf(key)).Owner != 1 {
+	if s.abort != 1 || s.assigned(s.shardOf(key)).Primary != 1 {
 		t.Errorf("it is at %+v", s.assigned(s.shardOf(key)))
 	}
 	s.has(n + 1)
@@ -172,7 +172,7 @@ func TestMoveOfWhatIsLost(t *testing.T) {
 			})
 			s.change(func(d *directory.Directory) {
 				p := &d.Assignments[0]
-				p.Owner, p.Epoch, p.LostAt, p.To, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
+				p.Primary, p.Epoch, p.LostAt, p.To, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
 			})
 			s.settle()
 			for i := range 3000 {
@@ -227,7 +227,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.deaf = true // so that the shard stays sealed
 	s.mu.Unlock()
 	var index int
-	for s.assigned(index).Owner != 1 {
+	for s.assigned(index).Primary != 1 {
 		index++
 	}
 	phase := func(want string) func() bool {
@@ -249,7 +249,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.deaf = false
 	s.mu.Unlock()
 	s.settle()
-	if p := s.assigned(index); p.Owner != 1 || p.To != 0 {
+	if p := s.assigned(index); p.Primary != 1 || p.To != 0 {
 		t.Errorf("the shard is at %+v", p)
 	}
 	s.has(1000)

@@ -109,7 +109,7 @@ func (s *stage) changeLocked(f func(d *directory.Directory)) {
 func (s *stage) begin(shard int, to directory.Number) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.d.Assignments[shard]; p.To != 0 || p.Owner == to {
+	if p := s.d.Assignments[shard]; p.To != 0 || p.Primary == to {
 		return 0
 	}
 	s.move++
@@ -143,7 +143,7 @@ func (s *stage) end(shard int, commit bool) {
 		p := &d.Assignments[shard]
 		if commit {
 			s.commit++
-			p.Owner = p.To
+			p.Primary = p.To
 			p.Epoch++
 			p.Since, p.Brought = p.Epoch, p.MoveID
 		} else {
@@ -206,7 +206,7 @@ func (s *stage) carry(shard int, to directory.Number) {
 		s.t.Fatalf("shard %d cannot move to %d", shard, to)
 	}
 	s.settle()
-	if at := s.assigned(shard).Owner; at != to {
+	if at := s.assigned(shard).Primary; at != to {
 		s.t.Fatalf("shard %d is at %d, not %d", shard, at, to)
 	}
 }
@@ -225,7 +225,7 @@ func (s *stage) shuffle(pause time.Duration, stop chan struct{}) {
 
 // standing returns how many keys of a shard clients wait at.
 func (s *stage) standing(index int) (n int) {
-	g := s.nodes[s.assigned(index).Owner-1]
+	g := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
 	g.Node.Env.Shards[index].Tell(shard.Func(func(e *engine.Engine) {
 		n = e.Waiting()

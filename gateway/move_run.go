@@ -100,7 +100,7 @@ func (v *mover) learn(k known) {
 		return
 	}
 	switch k.self {
-	case k.Owner:
+	case k.Primary:
 		v.begin(k.Assignment)
 		if p := v.g.storage.replication; p != nil && p.Exchange(v.ctx, v.shard, k.To) {
 			return // the newer directory is known already
@@ -119,13 +119,13 @@ func (v *mover) begin(p directory.Assignment) {
 	v.sealed.Store(0)
 	v.proposed, v.pace = 0, pace{}
 	v.commands() // those of before do not count
-	v.g.log.Info("a shard begins to move", "shard", v.shard, "move", p.MoveID, "from", p.Owner, "to", p.To)
+	v.g.log.Info("a shard begins to move", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.To)
 }
 
 // ended logs the end of a move, and forgets it.
 func (v *mover) ended(now directory.Assignment) {
 	verdict := migrate.Judge(v.begun, now)
-	log := v.g.log.With("shard", v.shard, "move", v.begun.MoveID, "from", v.begun.Owner, "to", v.begun.To,
+	log := v.g.log.With("shard", v.shard, "move", v.begun.MoveID, "from", v.begun.Primary, "to", v.begun.To,
 		"end", verdict.String(), "took", time.Since(v.since))
 	if s := v.source; s != nil {
 		st := s.Status()
@@ -158,7 +158,7 @@ func (v *mover) relink(n directory.Number) {
 	switch {
 	case v.source != nil && n == v.begun.To:
 		v.carry(v.source.Linked(v.now()))
-	case v.target != nil && n == v.begun.Owner:
+	case v.target != nil && n == v.begun.Primary:
 		v.carry(v.target.Linked())
 	}
 }
@@ -170,7 +170,7 @@ func (v *mover) frame(a *arrived) {
 			v.hearCommands(a.frame.Body)
 		}
 		v.carry(v.source.Frame(&a.frame, v.now()))
-	case v.target != nil && a.from == v.begun.Owner:
+	case v.target != nil && a.from == v.begun.Primary:
 		v.carry(v.target.Frame(&a.frame))
 	}
 }
@@ -208,7 +208,7 @@ func (v *mover) report() {
 	}
 	st := s.Status()
 	v.status.Store(&session.MoveStatus{
-		ID: st.Move, Shard: st.Shard, From: v.begun.Owner, To: st.To, Phase: st.Phase, Started: v.since.UnixMilli(),
+		ID: st.Move, Shard: st.Shard, From: v.begun.Primary, To: st.To, Phase: st.Phase, Started: v.since.UnixMilli(),
 		Bytes: st.Bytes, KeysSent: int64(st.Keys), KeysLeft: int64(st.Left), BytesLeft: session.Unknown,
 	})
 }

@@ -211,7 +211,7 @@ func TestMoveBrings(t *testing.T) {
 	a.ZAdd(ctx, tagged("zset"), redis.Z{Score: 1.5, Member: "m"})
 	for range 2 {
 		for to := range directory.Number(2) {
-			if s.assigned(s.shardOf(key)).Owner == to+1 {
+			if s.assigned(s.shardOf(key)).Primary == to+1 {
 				continue
 			}
 			s.carry(s.shardOf(key), to+1)

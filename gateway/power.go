@@ -92,7 +92,7 @@ func (p *power) follow(before, d *directory.Directory) {
 	}
 	var taken []*shard.Handle
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.Taken != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == d.Self && a.Taken != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			taken = append(taken, p.g.Node.Env.Shards[i])
 		}
 	}
@@ -132,7 +132,7 @@ func (p *power) secure(taken []*shard.Handle) {
 // secured is partner.Disk.Secured.
 func (p *power) secured(layout uint64) bool {
 	d := p.g.Node.Env.Where.Load()
-	closed := func(h *shard.Handle) bool { return d.Mine(h.Index) && h.Owner() != 0 }
+	closed := func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }
 	return p.layout.Load() == layout && p.securing.Load() == 0 && !slices.ContainsFunc(p.g.Node.Env.Shards, closed)
 }
 

@@ -47,7 +47,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		Assignments: make([]directory.Assignment, shards),
 	}}
 	for i := range c.dir.Assignments {
-		c.dir.Assignments[i] = directory.Assignment{Owner: directory.Number(i%members + 1), Epoch: 1}
+		c.dir.Assignments[i] = directory.Assignment{Primary: directory.Number(i%members + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -75,7 +75,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 func mine(d *directory.Directory) (own []int, lent int) {
 	for i, a := range d.Assignments {
 		switch {
-		case a.Owner != d.Self:
+		case a.Primary != d.Self:
 		case a.Lender != 0:
 			lent++
 		default:

@@ -77,7 +77,7 @@ func (r *room) tell(g *Gateway, again bool) {
 // fullShards returns the shards of this node that had reached data.Capacity at their last tick.
 func (g *Gateway) fullShards() (shards []int) {
 	for i, h := range g.Node.Env.Shards {
-		if h.Owner() == 0 && h.Engine.Utilization.Load() >= 1000 {
+		if h.RemotePrimary() == 0 && h.Engine.Utilization.Load() >= 1000 {
 			shards = append(shards, i)
 		}
 	}

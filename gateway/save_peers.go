@@ -49,8 +49,8 @@ func (k *keeper) hear(_ directory.Number, request []byte, answer func([]byte)) e
 func (k *keeper) missing() (n int) {
 	d := k.g.Node.Env.Where.Load()
 	for _, a := range d.Assignments {
-		m := d.Member(a.Owner)
-		if m == nil || m.State == directory.Down || a.Owner != d.Self && k.g.streams.Suspected(a.Owner) {
+		m := d.Member(a.Primary)
+		if m == nil || m.State == directory.Down || a.Primary != d.Self && k.g.streams.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -121,7 +121,7 @@ func (k *keeper) changesOfOthers() (sum uint64) {
 // changes returns the sum of the change counters of this node's shards, as of their last tick.
 func (k *keeper) changes() (n uint64) {
 	for _, h := range k.g.Node.Env.Shards {
-		if h.Owner() == 0 {
+		if h.RemotePrimary() == 0 {
 			n += h.Engine.Changed.Load()
 		}
 	}

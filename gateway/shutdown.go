@@ -376,7 +376,7 @@ func (s *shutdown) tellLeft(shards int, first bool, me *directory.Member) {
 // keys returns how many keys there are in the node's shards.
 func (g *Gateway) keys() (keys int64) {
 	for _, h := range g.Node.Env.Shards {
-		if h.Owner() == 0 {
+		if h.RemotePrimary() == 0 {
 			keys += h.Engine.Keys.Load()
 		}
 	}

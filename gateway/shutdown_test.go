@@ -13,7 +13,7 @@ import (
 func busyShard(t *testing.T, g *gateway.Gateway) (release func()) {
 	t.Helper()
 	for _, h := range g.Node.Env.Shards {
-		if h.Owner() == 0 {
+		if h.RemotePrimary() == 0 {
 			eventually(t, "an idle shard", h.Mailbox.TryAcquire)
 			return h.Mailbox.Release
 		}

@@ -14,7 +14,7 @@ func TestFill(t *testing.T) {
 		Slots: directory.Even(4), Epoch: 9, Self: 1,
 		Members: []directory.Member{{Number: 1}, {Number: 2}, {Number: 3}},
 		Assignments: []directory.Assignment{
-			{Owner: 1, Epoch: 1}, {Owner: 1, Epoch: 1, To: 2, MoveID: 7}, {Owner: 2, Epoch: 1, To: 1, MoveID: 8}, {Owner: 2, Epoch: 1},
+			{Primary: 1, Epoch: 1}, {Primary: 1, Epoch: 1, To: 2, MoveID: 7}, {Primary: 2, Epoch: 1, To: 1, MoveID: 8}, {Primary: 2, Epoch: 1},
 		},
 	}
 	st := session.StatusOf(d)

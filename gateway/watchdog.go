@@ -64,7 +64,7 @@ func (w *watchdog) probeAll() {
 		}
 	}
 	for i, h := range w.g.Node.Env.Shards {
-		if h.Owner() != 0 {
+		if h.RemotePrimary() != 0 {
 			continue
 		}
 		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {

@@ -19,16 +19,16 @@ type Handle struct {
 	Engine  *engine.Engine
 	PID     *actor.PID
 
-	root  *actor.RootContext
-	owner atomic.Uint32
+	root          *actor.RootContext
+	remotePrimary atomic.Uint32
 }
 
 // Owner returns the number of the other node that has the shard, 0 if this one has
 // it. It is a hint, as of the last Settle: the engine knows for sure.
-func (h *Handle) Owner() directory.Number { return directory.Number(h.owner.Load()) }
+func (h *Handle) RemotePrimary() directory.Number { return directory.Number(h.remotePrimary.Load()) }
 
 // Settle says which other node has the shard, 0: this one.
-func (h *Handle) Settle(owner directory.Number) { h.owner.Store(uint32(owner)) }
+func (h *Handle) Settle(primary directory.Number) { h.remotePrimary.Store(uint32(primary)) }
 
 // Do carries out a task of a saga on this goroutine, unless the shard is busy. A panic is the
 // supervisor's matter.

@@ -235,7 +235,7 @@ func (v *evictor) draw() int {
 		v.upTo, v.left = v.upTo[:0], len(v.shards)
 		n := int64(0)
 		for _, h := range v.shards {
-			if h.Owner() == 0 {
+			if h.RemotePrimary() == 0 {
 				n += 1 + max(h.Engine.Evictable.Load(), 0) // which is old: it may have got some, and lost more than it had
 			}
 			v.upTo = append(v.upTo, n)
@@ -252,7 +252,7 @@ func (v *evictor) visit(at int, f Func, tries int) (there bool) {
 	h := v.shards[at]
 	switch {
 	case h == v.own:
-	case h.Owner() != 0 || !acquire(h, tries):
+	case h.RemotePrimary() != 0 || !acquire(h, tries):
 		return false
 	default:
 		defer h.Mailbox.Release()
@@ -292,7 +292,7 @@ func (v *evictor) survey() bool {
 	v.Survey()
 	for i, h := range v.shards {
 		if !v.visit(i, func(e *engine.Engine) { v.done = e.SampleForEviction(i, &v.pool, v.next) }, surveyTries) {
-			v.done = h.Owner() == 0 && h.Engine.Evictable.Load() > 0
+			v.done = h.RemotePrimary() == 0 && h.Engine.Evictable.Load() > 0
 		}
 		if v.done {
 			v.Found()

@@ -137,7 +137,7 @@ type Abilities struct {
 
 // Assignment says which member has a shard.
 type Assignment struct {
-	Owner Number
+	Primary Number
 	// Epoch grows with every change of the owner. Nobody serves the shard under
 	// an older one.
 	Epoch uint64
@@ -326,7 +326,7 @@ func (d *Directory) InSync(n Number) (all []*Member) {
 		return nil
 	}
 	for _, c := range m.InSync {
-		lacks := func(a Assignment) bool { return a.Owner == n && !a.In(c.Process) }
+		lacks := func(a Assignment) bool { return a.Primary == n && !a.In(c.Process) }
 		if by := d.Member(c.Member); by != nil && by.Process == c.Process && by.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
 			all = append(all, by)
 		}
@@ -339,7 +339,7 @@ func (d *Directory) Spare() int {
 	least := MaxReplicationFactor - 1
 	for i := range d.Members {
 		n := d.Members[i].Number
-		if slices.ContainsFunc(d.Assignments, func(a Assignment) bool { return a.Owner == n }) {
+		if slices.ContainsFunc(d.Assignments, func(a Assignment) bool { return a.Primary == n }) {
 			least = min(least, len(d.InSync(n)))
 		}
 	}
@@ -366,13 +366,13 @@ func (d *Directory) Layout() (sum uint64) {
 func (d *Directory) Me() *Member { return d.Member(d.Self) }
 
 // Mine tells whether this node owns the shard.
-func (d *Directory) Mine(shard int) bool { return d.Assignments[shard].Owner == d.Self }
+func (d *Directory) Mine(shard int) bool { return d.Assignments[shard].Primary == d.Self }
 
 // Single returns the directory of a node that is alone: it owns all shards.
 func Single(slots *Slots) *Directory {
 	d := &Directory{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, Process: 1}}, Assignments: make([]Assignment, slots.Shards())}
 	for i := range d.Assignments {
-		d.Assignments[i] = Assignment{Owner: 1, Epoch: 1}
+		d.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
 	}
 	return d
 }

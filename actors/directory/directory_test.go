@@ -39,7 +39,7 @@ func TestMembers(t *testing.T) {
 	d := &Directory{
 		Slots: Even(2), Self: 7,
 		Members:     []Member{{Number: 2, ID: "b"}, {Number: 7, ID: "a"}, {Number: MaxMembers, ID: "c"}},
-		Assignments: []Assignment{{Owner: 7}, {Owner: 2}},
+		Assignments: []Assignment{{Primary: 7}, {Primary: 2}},
 	}
 	for _, m := range d.Members {
 		if got := d.Member(m.Number); got == nil || got.ID != m.ID {
@@ -77,7 +77,7 @@ func TestSurvives(t *testing.T) {
 	} {
 		d := &Directory{
 			Slots: Even(2), Members: []Member{{Number: 1, Process: 4, Standing: Standing{State: Down}}, {Number: 2, Process: 5}},
-			Assignments: []Assignment{{Owner: 2}, {Owner: 1}},
+			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
 		d.Members[0].InSync[0] = Replica{2, 5}
 		c.change(d)
@@ -87,7 +87,7 @@ func TestSurvives(t *testing.T) {
 		if d.Spare() != 0 {
 			t.Errorf("%s: nobody has a copy of 2's", c.name)
 		}
-		if d.Assignments[0].Owner = 1; c.name == "a copy" && d.Spare() != 1 {
+		if d.Assignments[0].Primary = 1; c.name == "a copy" && d.Spare() != 1 {
 			t.Errorf("%d can be lost, not one", d.Spare())
 		}
 	}

@@ -197,7 +197,7 @@ func (s *streams) own(which int) (key string, epoch uint64) {
 	slots := directory.Even(len(s.status.Shards))
 	for i := 0; ; i++ {
 		key = fmt.Sprintf("k%d.%d", which, i)
-		if sh := s.status.Shards[slots.Shard(slot.Of([]byte(key)))]; sh.Owner == s.status.Self {
+		if sh := s.status.Shards[slots.Shard(slot.Of([]byte(key)))]; sh.Primary == s.status.Self {
 			return key, sh.Epoch
 		}
 	}

@@ -67,7 +67,7 @@ func (c *cluster) keyOn(n *node, prefix string) string {
 	c.t.Helper()
 	st := n.view()
 	for _, s := range st.Shards {
-		if s.Owner == st.Self {
+		if s.Primary == st.Self {
 			return keyIn(prefix, s.Shard, len(st.Shards))
 		}
 	}
@@ -239,7 +239,7 @@ func TestClusterFences(t *testing.T) {
 	home := memberOf(a.view(), victim.name).Number
 	var keys []string
 	for _, s := range a.view().Shards {
-		if s.Owner == home {
+		if s.Primary == home {
 			keys = append(keys, keyIn("fenced:", s.Shard, len(a.view().Shards)))
 		}
 	}

@@ -71,10 +71,10 @@ func loseTwo(t *testing.T, c *cluster) {
 	if v, err := asked.ask("GET", away); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") || !strings.Contains(string(v.Text), "on its disk") {
 		t.Errorf("a key of a node that is down: %s, %v", v.Text, err)
 	}
-	shard := slices.IndexFunc(asked.view().Shards, func(s session.ShardStatus) bool { return s.Owner == memberOf(asked.view(), asked.name).Number })
+	shard := slices.IndexFunc(asked.view().Shards, func(s session.ShardStatus) bool { return s.Primary == memberOf(asked.view(), asked.name).Number })
 	asked.order("TROUPE", "MOVE", fmt.Sprint(shard), to.name)
 	c.await("a shard moves where three of five are left", func() string {
-		if s := to.view().Shards[shard]; s.Owner != memberOf(to.view(), to.name).Number {
+		if s := to.view().Shards[shard]; s.Primary != memberOf(to.view(), to.name).Number {
 			return fmt.Sprintf("%+v", s)
 		}
 		return ""

@@ -54,7 +54,7 @@ func openLedger(c *cluster, round int) *ledger {
 	for _, n := range c.nodes {
 		number, found := memberOf(st, n.name).Number, 0
 		for _, s := range st.Shards {
-			if s.Owner == number && found < booksPerNode {
+			if s.Primary == number && found < booksPerNode {
 				book := keyIn(fmt.Sprintf("book%d:", round), s.Shard, len(st.Shards))
 				l.home[book] = n
 				l.books = append(l.books, book)

@@ -18,7 +18,7 @@ func (c *cluster) keyOf(n *node, prefix string) string {
 		key := fmt.Sprint(prefix, i)
 		in := int(slot.Of([]byte(key)))
 		for _, s := range me.Shards {
-			if s.Owner == me.Self && s.FirstSlot <= in && in <= s.LastSlot {
+			if s.Primary == me.Self && s.FirstSlot <= in && in <= s.LastSlot {
 				return key
 			}
 		}

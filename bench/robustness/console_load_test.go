@@ -106,7 +106,7 @@ func TestConsoleKnowsKeys(t *testing.T) {
 func busyKeys(n *node) (keys []string) {
 	st := n.view()
 	for _, s := range st.Shards {
-		for i := 0; s.Owner == st.Self; i++ {
+		for i := 0; s.Primary == st.Self; i++ {
 			key := fmt.Sprint("busy:", i)
 			if at := int(slot.Of([]byte(key))); at >= s.FirstSlot && at <= s.LastSlot {
 				keys = append(keys, key)

@@ -128,7 +128,7 @@ func startInquest(c *cluster, seed uint64, homes [historyKeys]*node, clientsOf .
 		number := memberOf(st, home.name).Number
 		for j := 0; q.keys[i] == ""; j++ {
 			key := fmt.Sprintf("%x:%d:%d", seed, i, j)
-			if shard := int(slot.Of([]byte(key))) * len(st.Shards) / slots; st.Shards[shard].Owner == number {
+			if shard := int(slot.Of([]byte(key))) * len(st.Shards) / slots; st.Shards[shard].Primary == number {
 				q.keys[i] = key
 			}
 		}

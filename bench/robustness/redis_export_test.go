@@ -88,7 +88,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	stop := keepWriting(t, first.client(2), true)
 	const synced = "sync: Finished with success"
 	view, to := first.view(), c.nodes[1]
-	if view.Shards[0].Owner == memberOf(view, to.name).Number {
+	if view.Shards[0].Primary == memberOf(view, to.name).Number {
 		to = first
 	}
 	first.order("TROUPE", "MOVE", "0", to.name)

@@ -30,7 +30,7 @@ func (a *arbiter) found() {
 		a.acked[n.number], a.run[a.processes] = a.w.now, n.p
 	}
 	for i := range a.d.Assignments {
-		a.d.Assignments[i] = directory.Assignment{Owner: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
+		a.d.Assignments[i] = directory.Assignment{Primary: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
 	}
 	if a.w.o.Whole {
 		a.real = newAgreement(a.w)
@@ -142,10 +142,10 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 	a.acked[p.number] = a.w.now
 	for i := range a.d.Assignments {
 		assigned := &a.d.Assignments[i]
-		if assigned.Owner == p.number || assigned.To == p.number {
+		if assigned.Primary == p.number || assigned.To == p.number {
 			assigned.To, assigned.MoveID = 0, 0
 		}
-		if assigned.Owner == p.number {
+		if assigned.Primary == p.number {
 			if assigned.Epoch++; !p.has(i, assigned) {
 				assigned.Since, assigned.Brought, assigned.LostAt, assigned.Taken = assigned.Epoch, 0, a.w.now, 0
 			}
@@ -198,8 +198,8 @@ func (a *arbiter) move() {
 	i := a.w.rng.IntN(len(a.d.Assignments))
 	to := a.w.someNode().number
 	assigned := &a.d.Assignments[i]
-	from := a.d.Member(assigned.Owner)
-	if a.exchange != nil || to == assigned.Owner || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
+	from := a.d.Member(assigned.Primary)
+	if a.exchange != nil || to == assigned.Primary || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
 	if a.w.o.Faults.Second > 0 && a.real.state.MoveReducesReplication(a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
@@ -235,7 +235,7 @@ func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
 	}
 	if commit {
 		a.w.Stats.Moved++
-		assigned.Owner = assigned.To
+		assigned.Primary = assigned.To
 		assigned.Epoch++
 		assigned.Since, assigned.Brought, assigned.Taken = assigned.Epoch, move, 0
 	}

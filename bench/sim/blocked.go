@@ -146,8 +146,8 @@ func (c *client) replaced(before, now *directory.Directory) {
 
 func (c *client) stranded(before, now *directory.Directory) bool {
 	return slices.ContainsFunc(c.claim.b.Keys, func(key []byte) bool {
-		owner := now.Assignments[c.w.o.Setup.slots.Shard(slotOf(key))].Owner
-		return now.Member(owner).State == directory.Down && before.Member(owner).State != directory.Down
+		primary := now.Assignments[c.w.o.Setup.slots.Shard(slotOf(key))].Primary
+		return now.Member(primary).State == directory.Down && before.Member(primary).State != directory.Down
 	})
 }
 

@@ -76,11 +76,11 @@ func (a *arbiter) takeOver(m *directory.Member) {
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.d.Assignments {
 		s := &a.d.Assignments[i]
-		if s.Owner == m.Number || s.To == m.Number {
+		if s.Primary == m.Number || s.To == m.Number {
 			s.To, s.MoveID = 0, 0
 		}
-		if s.Owner == m.Number {
-			s.Owner, s.Taken = heir.Number, m.Process
+		if s.Primary == m.Number {
+			s.Primary, s.Taken = heir.Number, m.Process
 			s.Epoch++
 		}
 	}

@@ -78,7 +78,7 @@ func (f *forwarded) send() {
 	index := p.env.Slots.Shard(in)
 	d := p.env.Where.Load()
 	assigned := d.Assignments[index]
-	if assigned.Owner == p.number {
+	if assigned.Primary == p.number {
 		if !p.serving() {
 			w := p.w
 			w.Stats.Fenced++
@@ -89,11 +89,11 @@ func (f *forwarded) send() {
 		p.after(p.w.delay(), func() { f.run(p.shard(index), r, f.op.client.connTo(p), f.end) })
 		return
 	}
-	if p.down(assigned.Owner) {
+	if p.down(assigned.Primary) {
 		f.fail(errNodeDown)
 		return
 	}
-	s := p.stream(assigned.Owner)
+	s := p.stream(assigned.Primary)
 	if s == nil || s.full() {
 		if s != nil {
 			p.w.Stats.Withheld++

@@ -271,7 +271,7 @@ func (w *World) checkSurvivors() {
 				r := at.replicas[w.arbiter.run[of]]
 				return r != nil && !r.ended && (r.busy() || a.IsIn(r.standby.Kept(i)))
 			}
-			if !in(d.Member(a.Owner).Process) && !slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Member == a.Owner && in(f.Process) }) {
+			if !in(d.Member(a.Primary).Process) && !slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Member == a.Primary && in(f.Process) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
 			}
 		}

@@ -100,7 +100,7 @@ func (p *process) mayStop() bool {
 // lentBy returns the shards that a member has lent to this node; 0: this node's own.
 func lentBy(d *directory.Directory, lender directory.Number) (all []directory.Kept) {
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.Lender == lender {
+		if a.Primary == d.Self && a.Lender == lender {
 			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
 		}
 	}
@@ -235,7 +235,7 @@ func (p *process) applySwitchovers(before, d *directory.Directory) {
 			}
 			s.engine.EndExport(false)
 			s.heed()
-		case a.Owner == p.number:
+		case a.Primary == p.number:
 			r := p.replicas[p.w.arbiter.run[a.Taken]]
 			if r.busy() {
 				if r.awaitApplied(&p.w.Stats.LateGifts); p.dead {
@@ -290,7 +290,7 @@ func (l *lending) free() {
 func awaits(p, from *process) bool {
 	known := p.env.Where.Load().Assignments
 	for i, a := range p.w.arbiter.d.Assignments {
-		if a.HandedOver() && a.Owner == p.number && p.w.arbiter.run[a.Taken] == from && (known[i].Epoch < a.Epoch || p.heir.resume != nil) {
+		if a.HandedOver() && a.Primary == p.number && p.w.arbiter.run[a.Taken] == from && (known[i].Epoch < a.Epoch || p.heir.resume != nil) {
 			return true
 		}
 	}

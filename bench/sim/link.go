@@ -229,12 +229,12 @@ func (w *World) checkInSyncReplicas() {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		for _, c := range m.InSync {
-			owner, at := w.arbiter.run[m.Process], w.arbiter.run[c.Process]
+			primary, at := w.arbiter.run[m.Process], w.arbiter.run[c.Process]
 			if c.Member == 0 || at.dead {
 				continue
 			}
-			if r := at.replicas[owner]; r == nil || r.position < owner.written {
-				w.fail("node %d counts as a copy of %d, whose log was safe up to %d, and has %+v", c.Member, m.Number, owner.written, r)
+			if r := at.replicas[primary]; r == nil || r.position < primary.written {
+				w.fail("node %d counts as a copy of %d, whose log was safe up to %d, and has %+v", c.Member, m.Number, primary.written, r)
 			}
 		}
 	}

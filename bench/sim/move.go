@@ -34,9 +34,9 @@ func (p *process) moving() bool {
 
 // followMove begins or ends the move of a shard as the directory says.
 func (p *process) followMove(i int, assigned *directory.Assignment) {
-	if m := p.moves[i]; m != nil && (assigned.To == 0 || assigned.MoveID != m.id || assigned.Owner != p.number) {
+	if m := p.moves[i]; m != nil && (assigned.To == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
-		if s := p.shards[i]; assigned.Owner == p.number && !s.engine.Closed() {
+		if s := p.shards[i]; assigned.Primary == p.number && !s.engine.Closed() {
 			p.w.trace("node %d keeps shard %d", p.number, i)
 			s.engine.EndExport(true)
 			s.engine.Unseal()
@@ -46,7 +46,7 @@ func (p *process) followMove(i int, assigned *directory.Assignment) {
 		s.engine.AbortImport()
 		s.brought = 0
 	}
-	if assigned.Owner == p.number && assigned.To != 0 && p.moves[i] == nil {
+	if assigned.Primary == p.number && assigned.To != 0 && p.moves[i] == nil {
 		p.moves[i] = &move{id: assigned.MoveID, shard: i, to: assigned.To, since: p.w.now}
 	}
 }

@@ -292,7 +292,7 @@ func (p *process) follow(d *directory.Directory) {
 func (p *process) applyAssignments(before, d *directory.Directory) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
-		case assigned.Owner != p.number:
+		case assigned.Primary != p.number:
 			if p.drop(i); p.shards[i] != nil {
 				p.shards[i].leave()
 			}

@@ -106,7 +106,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 // tick does the next thing that the partner needs.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Where.Load()
-	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == p.number && a.Bare })
+	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.Bare })
 	switch {
 	case o.full() && p.w.chance(outgrows):
 		p.w.Stats.Outgrown++

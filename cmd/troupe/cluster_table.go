@@ -228,18 +228,18 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if last != first {
 			shards += "-" + strconv.Itoa(last.Shard)
 		}
-		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n", shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Owner),
+		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n", shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
 			replicas(shardReplicas(st, first)), epoch, count(keys), shardState(st, first, now))
 	}
 }
 
 func alike(a, b *session.ShardStatus) bool {
-	return a.Owner == b.Owner && a.Up == b.Up && a.Bare == b.Bare && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
+	return a.Primary == b.Primary && a.Up == b.Up && a.Bare == b.Bare && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
 // shardCopies names the nodes that have a copy of a shard. One that was just taken over is being copied to them.
 func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
-	n := st.Node(s.Owner)
+	n := st.Node(s.Primary)
 	switch {
 	case n == nil:
 		return ""

@@ -29,8 +29,8 @@ func threeNodes() *session.ClusterStatus {
 		Slots: directory.Even(4), Epoch: 40, ClusterID: testID(9), Cluster: "shop", Self: 1, Leader: 2,
 		Voters: []directory.Number{1, 2, 3},
 		Assignments: []directory.Assignment{
-			{Owner: 1, Epoch: 5}, {Owner: 1, Epoch: 7}, {Owner: 2, Epoch: 6, To: 1, MoveID: 8},
-			{Owner: 3, Epoch: 4, LostAt: testTime - 180_000, LostKeys: 70},
+			{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, To: 1, MoveID: 8},
+			{Primary: 3, Epoch: 4, LostAt: testTime - 180_000, LostKeys: 70},
 		},
 	}
 	for i := 1; i <= 3; i++ {

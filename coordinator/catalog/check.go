@@ -86,15 +86,15 @@ func (s *State) checkShards() error {
 	for i := range s.shards {
 		p := &s.shards[i]
 		switch {
-		case s.ByNumber(p.Owner) == nil:
-			return fmt.Errorf("shard %d: its owner %d is no member", i, p.Owner)
-		case s.ByNumber(p.Owner).Witness:
-			return fmt.Errorf("shard %d: its owner %d is a witness", i, p.Owner)
+		case s.ByNumber(p.Primary) == nil:
+			return fmt.Errorf("shard %d: its owner %d is no member", i, p.Primary)
+		case s.ByNumber(p.Primary).Witness:
+			return fmt.Errorf("shard %d: its owner %d is a witness", i, p.Primary)
 		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
 		case p.Taken != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.Taken }) != nil:
 			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.Taken)
-		case p.Lender == p.Owner || p.Lender != 0 && s.ByNumber(p.Lender) == nil:
+		case p.Lender == p.Primary || p.Lender != 0 && s.ByNumber(p.Lender) == nil:
 			return fmt.Errorf("shard %d: %d has lent it", i, p.Lender)
 		case p.Since > p.Epoch || p.Brought > s.applied:
 			return fmt.Errorf("shard %d: where its data comes from makes no sense", i)
@@ -102,7 +102,7 @@ func (s *State) checkShards() error {
 			continue
 		case p.To == 0 || p.MoveID == 0 || p.MoveID > s.applied || moves[p.MoveID]:
 			return fmt.Errorf("shard %d: its move makes no sense", i)
-		case p.To == p.Owner || s.ByNumber(p.To) == nil || s.ByNumber(p.To).Witness:
+		case p.To == p.Primary || s.ByNumber(p.To) == nil || s.ByNumber(p.To).Witness:
 			return fmt.Errorf("shard %d: it moves to %d", i, p.To)
 		}
 		moves[p.MoveID] = true

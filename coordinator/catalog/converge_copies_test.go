@@ -102,7 +102,7 @@ func (w *clusterWorld) arrive(p *process, of directory.Process, move uint64, dat
 func (w *clusterWorld) share(before []directory.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
-		heir := w.s.ByNumber(now.Owner)
+		heir := w.s.ByNumber(now.Primary)
 		for _, c := range heir.InSync {
 			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.Process) {
 				(&partner{to: to}).standby(heir.Process).data[i] = to.partners.standby[now.Taken].get(i, &was)
@@ -162,7 +162,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 				return // it waits for the end of the move
 			}
 		}
-		if now.Owner != m.Number || p.open[i] != now.Epoch {
+		if now.Primary != m.Number || p.open[i] != now.Epoch {
 			continue
 		}
 		t.has[i] = now.Epoch
@@ -219,11 +219,11 @@ func (w *clusterWorld) view() View {
 func (w *clusterWorld) checkCopies() {
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
-		owner := w.s.ByNumber(at.Owner)
-		for _, c := range owner.InSync {
+		primary := w.s.ByNumber(at.Primary)
+		for _, c := range primary.InSync {
 			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).Process == c.Process && at.In(c.Process) {
-				if data := to.partners.standby[owner.Process].get(i, &at); data != w.written[i] {
-					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Owner, i, data, w.written[i], at)
+				if data := to.partners.standby[primary.Process].get(i, &at); data != w.written[i] {
+					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
 			}
 		}
@@ -243,7 +243,7 @@ func (w *clusterWorld) survivors() (all []bool) {
 	}
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
-		all = append(all, survives[at.Owner] && !at.Bare)
+		all = append(all, survives[at.Primary] && !at.Bare)
 	}
 	return all
 }

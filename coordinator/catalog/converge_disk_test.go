@@ -54,7 +54,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 	}
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
-		if now.Owner != number {
+		if now.Primary != number {
 			if now.To != number {
 				delete(p.kept, i)
 			}
@@ -102,7 +102,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 // bring gives a shard's data to the target of its move, and tells whether it is there.
 func (w *clusterWorld) bring(shard int) bool {
 	now := w.s.Assignment(shard)
-	from, to := w.of(now.Owner), w.of(now.To)
+	from, to := w.of(now.Primary), w.of(now.To)
 	if to == nil {
 		return false
 	}

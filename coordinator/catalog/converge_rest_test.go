@@ -18,7 +18,7 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 	for i := range w.s.Shards() { // back to whom they belong
 		now := w.s.Assignment(i)
 		lender := w.s.ByNumber(now.Lender)
-		if now.Owner == m.Number && lender != nil && lender.State == directory.Up {
+		if now.Primary == m.Number && lender != nil && lender.State == directory.Up {
 			if to := w.of(now.Lender); to != nil && w.now >= to.asleep {
 				w.hand(p, m, to, []int{i}, false)
 			}
@@ -29,7 +29,7 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 	}
 	var own []int
 	for i := range w.s.Shards() {
-		if now := w.s.Assignment(i); now.Owner == m.Number && now.Lender == 0 {
+		if now := w.s.Assignment(i); now.Primary == m.Number && now.Lender == 0 {
 			own = append(own, i)
 		}
 	}

@@ -329,9 +329,9 @@ func (w *clusterWorld) checkMoves() {
 	for i := range w.s.Shards() {
 		if p := w.s.Assignment(i); p.To != 0 {
 			total++
-			pair := [2]directory.Number{p.Owner, p.To}
+			pair := [2]directory.Number{p.Primary, p.To}
 			if pairs[pair] {
-				w.t.Fatalf("two moves from %d to %d", p.Owner, p.To)
+				w.t.Fatalf("two moves from %d to %d", p.Primary, p.To)
 			}
 			pairs[pair] = true
 		}

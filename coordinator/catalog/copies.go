@@ -86,45 +86,45 @@ func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole boo
 
 // copyAdd takes a copy into those of its owner that may take over.
 func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
-	owner, refused := s.is(e.GetOwner())
+	primary, refused := s.is(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
 	}
 	by, refused := s.is(e.GetCopy())
-	free := slices.Index(owner.InSync[:], directory.Replica{})
+	free := slices.Index(primary.InSync[:], directory.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.inSyncVersion:
+	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case owner == by || by.State == directory.Down || by.Witness:
+	case primary == by || by.State == directory.Down || by.Witness:
 		return refuse(UnfitTarget)
-	case owner.HasInSyncReplica(&by.Member):
-		return Result{Changed: s.addSurvivingReplica(owner, by.Process, s.have(owner, e.GetShards()))}
+	case primary.HasInSyncReplica(&by.Member):
+		return Result{Changed: s.addSurvivingReplica(primary, by.Process, s.have(primary, e.GetShards()))}
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
-	has := s.have(owner, e.GetShards())
+	has := s.have(primary, e.GetShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == owner.Number && !p.Bare && !has[i] {
+		if p := &s.shards[i]; p.Primary == primary.Number && !p.Bare && !has[i] {
 			return refuse(ShardMissing)
 		}
 	}
 	for i := range has {
 		s.shards[i].Bare = s.shards[i].Bare && free > 0 // else this is the only copy
 	}
-	owner.InSync[free] = directory.Replica{Member: by.Number, Process: by.Process}
-	owner.inSyncVersion, owner.Stale = s.applied, without(owner.Stale, by.Number)
-	s.releaseStale(owner)
-	s.addSurvivingReplica(owner, by.Process, has)
+	primary.InSync[free] = directory.Replica{Member: by.Number, Process: by.Process}
+	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, by.Number)
+	s.releaseStale(primary)
+	s.addSurvivingReplica(primary, by.Process, has)
 	return changed()
 }
 
 // have returns those of the shards that are the owner's, under the same epochs.
-func (s *State) have(owner *Member, shards []*troupev1.CatalogKept) map[int]bool {
+func (s *State) have(primary *Member, shards []*troupev1.CatalogKept) map[int]bool {
 	has := map[int]bool{}
 	for _, k := range shards {
-		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Owner == owner.Number && s.shards[i].Epoch == k.GetEpoch() {
+		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number && s.shards[i].Epoch == k.GetEpoch() {
 			has[i] = true
 		}
 	}
@@ -134,29 +134,29 @@ func (s *State) have(owner *Member, shards []*troupev1.CatalogKept) map[int]bool
 // copyDrop removes a copy. It is a change even if the copy is not there, so that an entry that adds it, and is still under
 // way, has no effect.
 func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
-	owner, refused := s.is(e.GetOwner())
+	primary, refused := s.is(e.GetOwner())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.inSyncVersion:
+	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case owner.Rewind != 0: // what it has done since the mark must not be acknowledged
+	case primary.Rewind != 0: // what it has done since the mark must not be acknowledged
 		return refuse(RewindFirst)
 	}
 	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
-		wasInSync := owner.HasInSyncReplica(&by.Member)
-		keptStale := owner.Stale
-		owner.dropReplicaOn(by.Number)
+		wasInSync := primary.HasInSyncReplica(&by.Member)
+		keptStale := primary.Stale
+		primary.dropReplicaOn(by.Number)
 		switch {
 		case !e.GetRetained():
 		case wasInSync:
-			owner.addStale(directory.Replica{Member: by.Number, Process: by.Process})
+			primary.addStale(directory.Replica{Member: by.Number, Process: by.Process})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
-			owner.Stale = keptStale
+			primary.Stale = keptStale
 		}
-		s.releaseStale(owner)
+		s.releaseStale(primary)
 	}
-	owner.inSyncVersion, owner.StoredAt = s.applied, 0
+	primary.inSyncVersion, primary.StoredAt = s.applied, 0
 	return changed()
 }
 
@@ -178,15 +178,15 @@ func (m *Member) dropReplicaOn(by directory.Number) {
 
 // covered notes that shards are in all copies of their owner's log.
 func (s *State) covered(e *troupev1.CatalogCovered) Result {
-	owner, refused := s.is(e.GetOwner())
+	primary, refused := s.is(e.GetOwner())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != owner.inSyncVersion:
+	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	}
 	r := same()
-	for i := range s.have(owner, e.GetShards()) {
+	for i := range s.have(primary, e.GetShards()) {
 		if s.shards[i].Bare {
 			s.shards[i].Bare, r = false, changed()
 		}
@@ -218,13 +218,13 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.To == dead.Number || p.Owner == dead.Number {
+		if p.To == dead.Number || p.Primary == dead.Number {
 			p.To, p.MoveID = 0, 0
 		}
-		if p.Owner != dead.Number {
+		if p.Primary != dead.Number {
 			continue
 		}
-		if p.Owner = heir.Number; p.Lender == heir.Number {
+		if p.Primary = heir.Number; p.Lender == heir.Number {
 			p.Lender = 0
 		}
 		p.Epoch++
@@ -261,7 +261,7 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 	}
 	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && !p.In(heir.Process) && !has[i] && !s.promotionInterrupted(e, p) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.In(heir.Process) && !has[i] && !s.promotionInterrupted(e, p) {
 			return heir
 		}
 	}

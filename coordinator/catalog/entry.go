@@ -101,12 +101,12 @@ func (s *State) NewForget(id string, keys []Keys, at int64) (*Entry, error) {
 	shards, members := make([]placement.Shard, len(s.shards)), s.placeable()
 	for i := range s.shards {
 		p := &s.shards[i]
-		shards[i] = placement.Shard{Owner: p.Owner, Load: p.keys}
+		shards[i] = placement.Shard{Primary: p.Primary, Load: p.keys}
 		if p.To != 0 && p.To != m.Number {
-			shards[i].Owner = p.To
+			shards[i].Primary = p.To
 		}
-		if p.Owner == m.Number {
-			shards[i].Owner = 0
+		if p.Primary == m.Number {
+			shards[i].Primary = 0
 		}
 	}
 	members = slices.DeleteFunc(members, func(p placement.Member) bool { return p.Number == m.Number })

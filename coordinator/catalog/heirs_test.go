@@ -11,12 +11,12 @@ import (
 func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
-		owner := s.ByID(id(pair[:1]))
+		primary := s.ByID(id(pair[:1]))
 		var has []directory.Kept
 		for i := range s.Shards() {
 			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
-		if err := apply(NewReplicaAdd(owner, s.ByID(id(pair[1:])).process(), has)).Err(); err != nil {
+		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).process(), has)).Err(); err != nil {
 			t.Fatal(pair, err)
 		}
 	}
@@ -43,7 +43,7 @@ func TestTakeOvers(t *testing.T) {
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Resting = true }},
 		{name: "the only one rests, and has a shard to lend", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
-			change: func(s *State) { s.ByID(id("b")).Resting, s.shards[1].Owner = true, 2 }},
+			change: func(s *State) { s.ByID(id("b")).Resting, s.shards[1].Primary = true, 2 }},
 		{name: "the first rests, and has no shards", copies: "ab ac bc", down: "a", want: "3 takes over from 1, process 1",
 			change: func(s *State) { s.ByID(id("b")).Resting = true }},
 		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].Bare = true }},
@@ -82,7 +82,7 @@ func TestTakeOvers(t *testing.T) {
 // TestHeirEndsFirst: a takeover was proposed while its heir was lending its last shards. It is refused, as the heir may have ended.
 func TestHeirEndsFirst(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
-	s.shards[1].Owner = 2
+	s.shards[1].Primary = 2
 	copied(t, s, apply, "ab bc")
 	apply(NewRest(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
@@ -93,8 +93,8 @@ func TestHeirEndsFirst(t *testing.T) {
 	if r := apply(late); r.Refused != UnfitTarget {
 		t.Errorf("the takeover: %+v", r)
 	}
-	if err := s.goOn(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Owner != 2 {
-		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Owner, err)
+	if err := s.goOn(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Primary != 2 {
+		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Primary, err)
 	}
 }
 
@@ -108,8 +108,8 @@ func TestForgetWhileHeirEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := apply(s.Before(forget, View{})); r.Refused != Accepted || s.shards[0].Owner != 3 {
-		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Owner)
+	if r := apply(s.Before(forget, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
+		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Primary)
 	}
 }
 

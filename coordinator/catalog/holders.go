@@ -24,7 +24,7 @@ func (s *State) survivingReplicas(p *shard, dead, heir *Member) (all holders) {
 }
 
 // hold notes that a copy of the owner's log has these shards, and tells whether that is news.
-func (s *State) addSurvivingReplica(owner *Member, by directory.Process, has map[int]bool) (news bool) {
+func (s *State) addSurvivingReplica(primary *Member, by directory.Process, has map[int]bool) (news bool) {
 	for i := range has { // the order has no effect
 		p := &s.shards[i]
 		if free := slices.Index(p.Holders[:], 0); !p.In(by) && free >= 0 {
@@ -43,7 +43,7 @@ func (s *State) pruneSurvivingReplicas() {
 		p := &s.shards[i]
 		for at, by := range p.Holders {
 			is := func(c directory.Replica) bool { return c.Process == by }
-			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Owner).InSync[:], is)) {
+			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
 				p.Holders[at] = 0
 			}
 		}
@@ -53,7 +53,7 @@ func (s *State) pruneSurvivingReplicas() {
 // lacks returns how many shards of m are not in the copy that by has.
 func (s *State) missingShards(m, by *Member) (count int) {
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && !p.In(by.Process) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.In(by.Process) {
 			count++
 		}
 	}

@@ -55,7 +55,7 @@ func (s *State) remove(m *Member) {
 	n := m.Number
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.Owner == n {
+		if p.Primary == n {
 			panic("catalog: the member that is removed owns shards")
 		}
 		if p.To == n {
@@ -78,25 +78,25 @@ func (s *State) forget(e *troupev1.CatalogForget) Result {
 	case m.State != directory.Down:
 		return refuse(NotDown)
 	}
-	owners := make([]directory.Number, len(s.shards))
+	primaries := make([]directory.Number, len(s.shards))
 	for _, o := range e.GetOwners() {
 		to := s.ByID(string(o.GetTo()))
-		if int(o.GetShard()) >= len(owners) || to == nil || !to.Takes() {
+		if int(o.GetShard()) >= len(primaries) || to == nil || !to.Takes() {
 			return refuse(StalePlan)
 		}
-		owners[o.GetShard()] = to.Number
+		primaries[o.GetShard()] = to.Number
 	}
 	for i := range s.shards {
-		if s.shards[i].Owner == m.Number && owners[i] == 0 {
+		if s.shards[i].Primary == m.Number && primaries[i] == 0 {
 			return refuse(StalePlan)
 		}
 	}
 	s.count(m.Number, e.GetKeys())
 	s.lose(m.Number, nil, e.GetAt())
 	for i := range s.shards {
-		if s.shards[i].Owner == m.Number {
-			s.shards[i].Owner = owners[i]
-			s.shards[i].Bare = s.ByNumber(owners[i]).hasReplicas() // the copies do not know yet that it is empty
+		if s.shards[i].Primary == m.Number {
+			s.shards[i].Primary = primaries[i]
+			s.shards[i].Bare = s.ByNumber(primaries[i]).hasReplicas() // the copies do not know yet that it is empty
 		}
 	}
 	s.remove(m)

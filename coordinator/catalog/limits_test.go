@@ -43,7 +43,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	}
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: directory.Assignment{
-			Owner: MaxMembers, Epoch: math.MaxUint64, To: MaxMembers, MoveID: math.MaxUint64,
+			Primary: MaxMembers, Epoch: math.MaxUint64, To: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, Since: math.MaxUint64, Brought: math.MaxUint64, Taken: directory.MaxProcess, Bare: true,
 		}})
 	}

@@ -42,7 +42,7 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 		l.shards = make([]reported, len(s.shards))
 	}
 	for _, v := range loads {
-		if v.Shard >= 0 && v.Shard < len(s.shards) && s.shards[v.Shard].Owner == m.Number {
+		if v.Shard >= 0 && v.Shard < len(s.shards) && s.shards[v.Shard].Primary == m.Number {
 			l.shards[v.Shard] = reported{v, m.Number, incarnation, s.shards[v.Shard].Assignment}
 		}
 	}
@@ -73,7 +73,7 @@ func (l *Loads) room(s *State, shard int, to *Member) bool {
 	}
 	load := l.Load(shard)
 	for i := range s.shards {
-		if s.shards[i].Owner == to.Number || s.shards[i].To == to.Number {
+		if s.shards[i].Primary == to.Number || s.shards[i].To == to.Number {
 			load += l.Load(i)
 		}
 	}
@@ -89,7 +89,7 @@ func (l *Loads) Keys(s *State, n directory.Number) (keys []Keys) {
 	}
 	for i := range l.shards {
 		v := &l.shards[i]
-		if i >= len(s.shards) || s.shards[i].Owner != n || v.by == 0 {
+		if i >= len(s.shards) || s.shards[i].Primary != n || v.by == 0 {
 			continue
 		}
 		told := v.by == n && v.incarnation == m.Incarnation && v.assigned.Epoch == s.shards[i].Epoch

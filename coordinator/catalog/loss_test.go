@@ -34,7 +34,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 		t.Fatalf("the primary has restarted with empty shards: %+v", r)
 	}
 	apply(restored.Before(join, View{}))
-	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Owner != 2 || !a.FromStaleReplica() || len(s.former) > 0 {
+	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.former) > 0 {
 		t.Fatalf("%+v, former processes %v", a, s.former)
 	}
 	want := []directory.Loss{{ID: 1, Kind: directory.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}

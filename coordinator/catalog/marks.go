@@ -165,13 +165,13 @@ func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.Process) boo
 }
 
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
-func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (owners []*Member) {
+func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
 		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.Process) {
-			owners = append(owners, o)
+			primaries = append(primaries, o)
 		}
 	}
-	return owners
+	return primaries
 }
 
 // unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.

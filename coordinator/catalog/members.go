@@ -148,9 +148,9 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	s.count(m.Number, e.GetKeys())
 	s.lose(m.Number, e, now.Since)
 	s.ended(m, now.Disk != 0 && now.Disk == m.Disk)
-	owners := s.primariesReplicatedOnDisk(m, e)
+	primaries := s.primariesReplicatedOnDisk(m, e)
 	s.end(m)
-	for _, o := range owners {
+	for _, o := range primaries {
 		o.StoredAt = m.Number
 	}
 	now.Process, now.past, now.inSyncVersion = s.nextProcess(), m.past, m.inSyncVersion
@@ -161,7 +161,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 // count sets how many keys the member's shards have.
 func (s *State) count(n directory.Number, keys []*troupev1.CatalogKeys) {
 	for _, k := range keys {
-		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Owner == n {
+		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == n {
 			s.shards[i].keys = max(0, k.GetKeys())
 		}
 	}
@@ -185,10 +185,10 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 	loss := directory.Loss{Kind: directory.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.To == n || p.Owner == n {
+		if p.To == n || p.Primary == n {
 			p.To, p.MoveID = 0, 0
 		}
-		if p.Owner != n {
+		if p.Primary != n {
 			continue
 		}
 		again := !has[i] && s.promotionInterrupted(e, p)

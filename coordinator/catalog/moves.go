@@ -21,9 +21,9 @@ func (s *State) moveBegin(e *troupev1.CatalogMoveBegin) Result {
 		return Result{Move: p.MoveID}
 	case p.To != 0:
 		return refuse(Moving)
-	case !to.Takes() || to.Number == p.Owner:
+	case !to.Takes() || to.Number == p.Primary:
 		return refuse(UnfitTarget)
-	case s.ByNumber(p.Owner).State == directory.Down:
+	case s.ByNumber(p.Primary).State == directory.Down:
 		return refuse(UnfitSource)
 	}
 	p.To, p.MoveID, p.Why = to.Number, s.applied, uint8(e.GetWhy())
@@ -56,7 +56,7 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID
-	p.Owner, p.To, p.MoveID = p.To, 0, 0
+	p.Primary, p.To, p.MoveID = p.To, 0, 0
 	return changed()
 }
 

@@ -24,7 +24,7 @@ func (c *Controller) aborts(s *State, v View) (actions []Action) {
 		if p.To == 0 {
 			continue
 		}
-		from, to := s.ByNumber(p.Owner), s.ByNumber(p.To)
+		from, to := s.ByNumber(p.Primary), s.ByNumber(p.To)
 		if from.State == directory.Down || to.State != directory.Up {
 			actions = append(actions, Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
 		}
@@ -124,24 +124,24 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 	shards, under := make([]placement.Shard, len(s.shards)), &traffic{pairs: map[[2]directory.Number]bool{}}
 	for i := range s.shards {
 		p := &s.shards[i]
-		shards[i] = placement.Shard{Owner: p.Owner, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
+		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
 		if p.Lender != 0 { // it goes back without a move
-			shards[i].Owner, shards[i].Pinned = p.Lender, true
+			shards[i].Primary, shards[i].Pinned = p.Lender, true
 		}
 		if p.To == 0 {
 			continue
 		}
-		under.add(p.Owner, p.To)
+		under.add(p.Primary, p.To)
 		shards[i].Pinned = true
-		if s.ByNumber(p.To).State == directory.Up && s.ByNumber(p.Owner).State != directory.Down {
-			shards[i].Owner = p.To
+		if s.ByNumber(p.To).State == directory.Up && s.ByNumber(p.Primary).State != directory.Down {
+			shards[i].Primary = p.To
 		}
 	}
 	for _, b := range c.begun {
-		under.add(s.shards[b.shard].Owner, b.to)
+		under.add(s.shards[b.shard].Primary, b.to)
 		shards[b.shard].Pinned = true
 		if s.ByNumber(b.to) != nil {
-			shards[b.shard].Owner = b.to
+			shards[b.shard].Primary = b.to
 		}
 	}
 	return shards, under

@@ -25,7 +25,7 @@ func uneven(t *testing.T) *slopes {
 // report lets the owners tell, in MiB.
 func (r *slopes) report(of ...int64) {
 	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Owner).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
 	}
 }
 
@@ -124,7 +124,7 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 // work lets the owners tell of shards of one size that run so many thousand commands a second.
 func (r *slopes) work(of ...int64) {
 	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Owner).ID, 1, []ShardLoad{{Shard: i, Load: 500, Work: 1000 * n}})
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{Shard: i, Load: 500, Work: 1000 * n}})
 	}
 }
 

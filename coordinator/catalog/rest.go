@@ -60,7 +60,7 @@ func (s *State) clearPreferredPrimary(by directory.Number) {
 }
 
 func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
-	owner, refused := s.is(e.GetOwner())
+	primary, refused := s.is(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
 	}
@@ -74,9 +74,9 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 			return refuse(UnknownShard)
 		}
 		switch p := &s.shards[k.GetShard()]; {
-		case p.Owner == to.Number && p.HandedOver() && p.Taken == owner.Process && p.Epoch == k.GetEpoch()+1:
+		case p.Primary == to.Number && p.HandedOver() && p.Taken == primary.Process && p.Epoch == k.GetEpoch()+1:
 			done++ // the entry comes twice
-		case p.Owner != owner.Number || p.Epoch != k.GetEpoch():
+		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
 		}
 	}
@@ -85,18 +85,18 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return same()
 	case done > 0:
 		return refuse(StalePlan)
-	case e.GetCopied() != owner.inSyncVersion:
+	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == owner || !to.Takes() || owner.State == directory.Down || e.GetLent() && !owner.Resting:
+	case to == primary || !to.Takes() || primary.State == directory.Down || e.GetLent() && !primary.Resting:
 		return refuse(UnfitTarget)
 	}
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Owner, p.To, p.MoveID, p.Lender, p.Holders = to.Number, 0, 0, 0, holders{}
-		p.Since, p.Brought, p.Taken, p.Bare = p.Epoch, s.applied, owner.Process, true
+		p.Primary, p.To, p.MoveID, p.Lender, p.Holders = to.Number, 0, 0, 0, holders{}
+		p.Since, p.Brought, p.Taken, p.Bare = p.Epoch, s.applied, primary.Process, true
 		if e.GetLent() {
-			p.Lender = owner.Number
+			p.Lender = primary.Number
 		}
 	}
 	return changed()
@@ -121,7 +121,7 @@ func (s *State) blocksHandoff(m *Member) bool {
 			return false
 		}
 		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
-		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Owner == o.Number && p.Lender == m.Number }) ||
+		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.Lender == m.Number }) ||
 			o.Resting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
 	}
 	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
@@ -154,7 +154,7 @@ func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Owner == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.Taken) {
+		if p := &s.shards[i]; p.Primary == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.Taken) {
 			return m.Disk == e.GetMember().GetDisk()
 		}
 	}

@@ -79,7 +79,7 @@ func (s *State) Paused() bool { return s.paused }
 // Owned returns how many shards a member has.
 func (s *State) Owned(n directory.Number) (count int) {
 	for i := range s.shards {
-		if s.shards[i].Owner == n {
+		if s.shards[i].Primary == n {
 			count++
 		}
 	}

@@ -84,21 +84,21 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
-	owner := *who
-	owner.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
+	primary := *who
+	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "about copies") {
 	case 0, 1, 2:
-		return NewReplicaAdd(&owner, other.process(), has)
+		return NewReplicaAdd(&primary, other.process(), has)
 	case 3:
-		return NewReplicaDrop(&owner, other.process(), false)
+		return NewReplicaDrop(&primary, other.process(), false)
 	case 4:
-		return NewCovered(&owner, has[:len(has)/2])
+		return NewCovered(&primary, has[:len(has)/2])
 	case 5:
 		return NewDown(who, s.Term(), nil, 1)
 	case 6, 7:
 		return NewRest(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
-		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Owner != who.Number })
+		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Primary != who.Number })
 		return NewHandOver(who, other.process(), has, rapid.Bool().Draw(t, "lent"))
 	}
 	if heir, _ := s.Heir(who, nil); heir != nil {
@@ -115,14 +115,14 @@ func TestAnyEntriesKeepTheCatalogWhole(t *testing.T) {
 		s, replica := New(), New()
 		apply := func(index uint64, e *Entry) Result {
 			before := s.Snapshot()
-			epochs, owners := placesOf(s)
+			epochs, primaries := placesOf(s)
 			data := e.Encode()
 			r := s.Apply(index, data)
 			if err := s.check(); err != nil {
 				t.Fatalf("%v: %v", e, err)
 			}
 			checkStep(t, s, before, r)
-			checkPlaces(t, s, epochs, owners)
+			checkPlaces(t, s, epochs, primaries)
 			if rapid.IntRange(0, 9).Draw(t, "restart") == 0 {
 				restored := New()
 				if err := restored.Restore(replica.Snapshot()); err != nil {
@@ -171,24 +171,24 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	}
 }
 
-func placesOf(s *State) (epochs []uint64, owners []string) {
+func placesOf(s *State) (epochs []uint64, primaries []string) {
 	for i := range s.Shards() {
 		p := s.Assignment(i)
 		epochs = append(epochs, p.Epoch)
-		m := s.ByNumber(p.Owner)
-		owners = append(owners, fmt.Sprint(m.ID, m.Incarnation))
+		m := s.ByNumber(p.Primary)
+		primaries = append(primaries, fmt.Sprint(m.ID, m.Incarnation))
 	}
-	return epochs, owners
+	return epochs, primaries
 }
 
 // checkPlaces: an epoch never goes back, and is of one process only.
-func checkPlaces(t *rapid.T, s *State, epochs []uint64, owners []string) {
+func checkPlaces(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 	now, have := placesOf(s)
 	for i := range epochs {
 		if now[i] < epochs[i] {
 			t.Fatalf("shard %d: epoch %d after %d", i, now[i], epochs[i])
 		}
-		if have[i] != owners[i] && now[i] == epochs[i] {
+		if have[i] != primaries[i] && now[i] == epochs[i] {
 			t.Fatalf("shard %d has another owner under the same epoch", i)
 		}
 	}
@@ -231,14 +231,14 @@ func TestDirectory(t *testing.T) {
 	want := &directory.Directory{
 		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
-		Assignments: []directory.Assignment{{Owner: 1, Epoch: 1, Since: 1}, {Owner: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
+		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, Since: 1}, {Primary: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
 		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
 	apply(NewMoveCommit(1, move))
-	if got.Assignments[1].Owner != 1 {
+	if got.Assignments[1].Primary != 1 {
 		t.Error("a directory has changed")
 	}
 }

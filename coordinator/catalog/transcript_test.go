@@ -88,8 +88,8 @@ func (a args) keys() (keys []Keys) {
 func (a args) loads(s *State) *Loads {
 	l := &Loads{}
 	for _, k := range a.keys() {
-		owner := s.ByNumber(s.Assignment(k.Shard).Owner)
-		l.Report(s, owner.ID, owner.Incarnation, []ShardLoad{{Shard: k.Shard, Keys: k.Keys}})
+		primary := s.ByNumber(s.Assignment(k.Shard).Primary)
+		l.Report(s, primary.ID, primary.Incarnation, []ShardLoad{{Shard: k.Shard, Keys: k.Keys}})
 	}
 	return l
 }
@@ -282,7 +282,7 @@ func show(s *State) string {
 	}
 	for i := range s.Shards() {
 		p := s.Assignment(i)
-		fmt.Fprintf(&b, "shard %d owner %d epoch %d", i, p.Owner, p.Epoch)
+		fmt.Fprintf(&b, "shard %d owner %d epoch %d", i, p.Primary, p.Epoch)
 		if p.Since != p.Epoch {
 			fmt.Fprintf(&b, " since %d", p.Since)
 		}

@@ -178,7 +178,7 @@ func TestReport(t *testing.T) {
 	if err := g.nodes[2].EndMove(within(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the new owner", func(n *node) bool { return n.Directory().Assignments[3].Owner == to.Directory().Self })
+	g.all("the new owner", func(n *node) bool { return n.Directory().Assignments[3].Primary == to.Directory().Self })
 	if _, err := g.nodes[2].Rebalance(within(t)); err != nil {
 		t.Error(err)
 	}

@@ -149,15 +149,15 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 			return
 		}
 		drop := e.GetCopyDrop()
-		owner := s.ByID(string(drop.GetOwner().GetId()))
+		primary := s.ByID(string(drop.GetOwner().GetId()))
 		switch {
-		case owner == nil:
-		case drop.GetAlone() && s.ShouldFailOverIsolated(owner, v):
-			c.o.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", owner.Name)
-			c.reports.sick[owner.ID] = owner.Incarnation
+		case primary == nil:
+		case drop.GetAlone() && s.ShouldFailOverIsolated(primary, v):
+			c.o.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", primary.Name)
+			c.reports.sick[primary.ID] = primary.Incarnation
 			refused = catalog.ReplicaRequired
 		default:
-			delete(c.reports.sick, owner.ID)
+			delete(c.reports.sick, primary.ID)
 		}
 	})
 	return first, refused

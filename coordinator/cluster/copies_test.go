@@ -13,7 +13,7 @@ import (
 func (n *node) has() (all []directory.Kept) {
 	d := n.Directory()
 	for i, p := range d.Assignments {
-		if p.Owner == d.Self {
+		if p.Primary == d.Self {
 			all = append(all, directory.Kept{Shard: i, Epoch: p.Epoch})
 		}
 	}

@@ -26,7 +26,7 @@ func (c *Cluster) storedShards() (all []directory.Kept) {
 	c.store.with(func(s *catalog.State) {
 		m := s.ByID(c.id.ID)
 		for i := range s.Shards() {
-			if p := s.Assignment(i); m != nil && p.Owner == m.Number {
+			if p := s.Assignment(i); m != nil && p.Primary == m.Number {
 				all = append(all, directory.Kept{Shard: i, Epoch: p.Epoch})
 			}
 		}
@@ -90,7 +90,7 @@ func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[di
 	for i := range s.Shards() {
 		a := s.Assignment(i)
 		is := func(k directory.Kept) bool { return k.Shard == i && a.IsIn(k) }
-		if a.Owner != n || !a.HandedOver() || !a.Bare || slices.ContainsFunc(has, is) {
+		if a.Primary != n || !a.HandedOver() || !a.Bare || slices.ContainsFunc(has, is) {
 			continue
 		}
 		if all[a.Taken] == nil {

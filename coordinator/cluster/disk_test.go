@@ -96,7 +96,7 @@ func TestAllComeBack(t *testing.T) {
 		t.Errorf("shards %v were lost", gone)
 	}
 	for i, p := range now.Assignments {
-		if w := was.Assignments[i]; p.Owner != w.Owner || p.Since != w.Since || p.Epoch <= w.Epoch {
+		if w := was.Assignments[i]; p.Primary != w.Primary || p.Since != w.Since || p.Epoch <= w.Epoch {
 			t.Errorf("shard %d was %+v, is %+v", i, w, p)
 		}
 	}
@@ -120,7 +120,7 @@ func handUnopened(t *testing.T) error {
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
 	d, at := from.Directory(), to.Directory().Me()
-	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == d.Self })
+	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
 	to.o.Disk.(*memory).stored = []directory.Process{d.Me().Process}
 	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
@@ -349,7 +349,7 @@ func TestRecoverAtStart(t *testing.T) {
 	g.add(left[1])
 	g.all("a lease", (*node).serves)
 	for i, p := range g.nodes[0].Directory().Assignments {
-		if kept := slices.Contains(ours, was.Assignments[i].Owner); kept == (p.LostAt != 0) {
+		if kept := slices.Contains(ours, was.Assignments[i].Primary); kept == (p.LostAt != 0) {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
 		}
 	}
@@ -373,7 +373,7 @@ func TestRebuild(t *testing.T) {
 	go func() { started <- n.boot(within(t)) }()
 	g.wait("words about what to do", func() bool { return n.log.has("`troupe cluster recover` goes on with the data") })
 	w := n.log.waits.Load()
-	if m := w.Missing(); m.Shards != 0 || w.Directory().Assignments[11].Owner != 1 {
+	if m := w.Missing(); m.Shards != 0 || w.Directory().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
 	}
 	if err := w.Recover(within(t)); err != nil {
@@ -408,7 +408,7 @@ func TestNoRoom(t *testing.T) {
 	for _, m := range g.nodes {
 		m.mu.Lock()
 		for i, p := range m.Directory().Assignments {
-			if p.Owner == m.Directory().Self {
+			if p.Primary == m.Directory().Self {
 				m.loads = append(m.loads, catalog.ShardLoad{Shard: i, Keys: 1, Load: 15})
 			}
 		}

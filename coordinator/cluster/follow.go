@@ -265,7 +265,7 @@ func (f *follower) tellMembers(d *directory.Directory) {
 
 func owned(d *directory.Directory, n directory.Number) (shards int) {
 	for _, p := range d.Assignments {
-		if p.Owner == n {
+		if p.Primary == n {
 			shards++
 		}
 	}

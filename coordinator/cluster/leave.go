@@ -249,7 +249,7 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 		return nil, catalog.UnknownShard
 	}
 	a := s.Assignment(shard)
-	if to := s.ByID(id); to != nil && to.Takes() && a.To == 0 && s.MoveReducesReplication(s.ByNumber(a.Owner), to) {
+	if to := s.ByID(id); to != nil && to.Takes() && a.To == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
 		return nil, errLessSafe
 	}
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil

@@ -24,7 +24,7 @@ func (g *group) carry() {
 			for {
 				d := n.Directory()
 				for i, p := range d.Assignments {
-					if p.To != 0 && p.Owner == d.Self {
+					if p.To != 0 && p.Primary == d.Self {
 						commitMove(within(g.t), n, d, i, nodes)
 					}
 				}
@@ -59,7 +59,7 @@ func TestLeave(t *testing.T) {
 	g.voters(1)
 	for _, n := range g.up() {
 		for i, p := range n.Directory().Assignments {
-			if p.Owner == 1 || p.LostAt != 0 {
+			if p.Primary == 1 || p.LostAt != 0 {
 				t.Errorf("shard %d: %+v", i, p)
 			}
 		}

@@ -77,7 +77,7 @@ func (m *memory) follow(d *directory.Directory) {
 	}
 	clear(m.kept)
 	for i, p := range d.Assignments {
-		if p.Owner == d.Self {
+		if p.Primary == d.Self {
 			m.kept[i] = directory.Kept{Shard: i, Epoch: p.Epoch}
 		}
 		if begun, ok := m.arrived[i]; ok && p.Epoch > begun.Epoch {

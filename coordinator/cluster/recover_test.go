@@ -22,7 +22,7 @@ func ownsAll(n *node, members ...string) bool {
 		}
 	}
 	for _, p := range d.Assignments {
-		if d.Member(p.Owner) == nil {
+		if d.Member(p.Primary) == nil {
 			return false
 		}
 	}
@@ -74,7 +74,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("cluster %s is %s now", before.ClusterID, after.ClusterID)
 	}
 	for i, p := range before.Assignments { // what was there is there
-		if p.Owner == before.Self && after.Assignments[i] != p {
+		if p.Primary == before.Self && after.Assignments[i] != p {
 			t.Errorf("shard %d: %+v is %+v now", i, p, after.Assignments[i])
 		}
 	}

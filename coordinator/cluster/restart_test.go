@@ -207,10 +207,10 @@ func TestLostData(t *testing.T) {
 		g.wait("what is shared", func() bool { r := m.told(); return r.Keys[11] == 111 })
 	}
 	g.start(g.again(n, false))
-	owner := func(d *directory.Directory, lost bool) bool {
+	primary := func(d *directory.Directory, lost bool) bool {
 		return slices.IndexFunc(d.Assignments, func(p directory.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
 	}
-	g.all("the loss", func(m *node) bool { return owner(m.Directory(), true) })
+	g.all("the loss", func(m *node) bool { return primary(m.Directory(), true) })
 	for _, m := range g.up() {
 		g.wait("words about the loss", func() bool { return m.log.has("data was lost") && m.log.has("keys=1266") })
 	}

@@ -25,7 +25,7 @@ func (w Waiting) Directory() *directory.Directory {
 	}
 	for _, k := range w.c.storedShards() {
 		if k.Shard < len(d.Assignments) {
-			d.Assignments[k.Shard] = directory.Assignment{Owner: me.Number, Epoch: k.Epoch}
+			d.Assignments[k.Shard] = directory.Assignment{Primary: me.Number, Epoch: k.Epoch}
 		}
 	}
 	return d

@@ -12,8 +12,8 @@ import (
 
 // Durable tells where changes survive a loss of power.
 type Durable struct {
-	Owners   bool // on the disks of all shards' owners
-	Replicas int  // on those of so many other nodes at least
+	Primaries bool // on the disks of all shards' owners
+	Replicas  int  // on those of so many other nodes at least
 }
 
 // flushFor bounds a Flush.
@@ -39,12 +39,12 @@ func Flush(ctx context.Context, c Cluster, d *directory.Directory) (Durable, err
 	for i, a := range answers {
 		replicas[nodes[i].Number] = a.Copies
 	}
-	is := Durable{Owners: true, Replicas: directory.MaxReplicationFactor - 1}
+	is := Durable{Primaries: true, Replicas: directory.MaxReplicationFactor - 1}
 	for i := range d.Members {
-		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n }) {
+		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n }) {
 			_, synced := replicas[n]
 			kept := slices.DeleteFunc(d.InSync(n), func(m *directory.Member) bool { return !replicas[m.Number] })
-			is = Durable{is.Owners && synced, min(is.Replicas, len(kept))}
+			is = Durable{is.Primaries && synced, min(is.Replicas, len(kept))}
 		}
 	}
 	return is, nil
@@ -69,9 +69,9 @@ func (f *Flusher) Watch(wanted Durable) func() (is Durable, enough bool) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.ended >= next {
-			is, next, due = Durable{is.Owners || f.last.Owners, max(is.Replicas, f.last.Replicas)}, f.ended+1, time.Now().Add(every)
+			is, next, due = Durable{is.Primaries || f.last.Primaries, max(is.Replicas, f.last.Replicas)}, f.ended+1, time.Now().Add(every)
 		}
-		enough := (is.Owners || !wanted.Owners) && is.Replicas >= wanted.Replicas
+		enough := (is.Primaries || !wanted.Primaries) && is.Replicas >= wanted.Replicas
 		if !enough && f.begun == f.ended && !time.Now().Before(due) {
 			f.begun++
 			go f.run()

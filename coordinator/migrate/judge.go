@@ -35,7 +35,7 @@ func Judge(begun, now directory.Assignment) Verdict {
 		return Aborted
 	case now.Epoch == begun.Epoch+1 && now.Brought == begun.MoveID && begun.MoveID != 0:
 		return Committed
-	case now.Epoch == begun.Epoch+1 && now.Owner == begun.To && now.HandedOver():
+	case now.Epoch == begun.Epoch+1 && now.Primary == begun.To && now.HandedOver():
 		return Exchanged
 	}
 	return Void

@@ -13,9 +13,9 @@ import (
 // moving is where the shard of these tests is, committed and aborted where it is
 // afterwards.
 var (
-	moving    = directory.Assignment{Owner: 1, Epoch: 5, To: 2, MoveID: 7, LostAt: 3}
-	committed = directory.Assignment{Owner: 2, Epoch: 6, Since: 6, Brought: 7, LostAt: 3}
-	aborted   = directory.Assignment{Owner: 1, Epoch: 5, LostAt: 3}
+	moving    = directory.Assignment{Primary: 1, Epoch: 5, To: 2, MoveID: 7, LostAt: 3}
+	committed = directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 7, LostAt: 3}
+	aborted   = directory.Assignment{Primary: 1, Epoch: 5, LostAt: 3}
 )
 
 func TestJudge(t *testing.T) {
@@ -26,16 +26,16 @@ func TestJudge(t *testing.T) {
 	}{
 		{"the same", moving, Undecided},
 		{"committed", committed, Committed},
-		{"committed, and moving on", directory.Assignment{Owner: 2, Epoch: 6, To: 1, MoveID: 9, Brought: 7}, Committed},
+		{"committed, and moving on", directory.Assignment{Primary: 2, Epoch: 6, To: 1, MoveID: 9, Brought: 7}, Committed},
 		{"aborted", aborted, Aborted},
-		{"aborted, and another move begun", directory.Assignment{Owner: 1, Epoch: 5, To: 3, MoveID: 9, LostAt: 3}, Aborted},
-		{"the source's process is gone", directory.Assignment{Owner: 1, Epoch: 6, LostAt: 99}, Void},
-		{"the source is forgotten, the target gets it empty", directory.Assignment{Owner: 2, Epoch: 6, LostAt: 99}, Void},
-		{"the same, and no keys were lost this time", directory.Assignment{Owner: 2, Epoch: 6, Since: 6, LostAt: 3}, Void},
-		{"the target takes over from the source, of which it has a copy", directory.Assignment{Owner: 2, Epoch: 6, Taken: 4}, Void},
-		{"the target had a copy", directory.Assignment{Owner: 2, Epoch: 6, Since: 6, Brought: 8, Taken: 4}, Exchanged},
-		{"the source is forgotten, somebody gets it", directory.Assignment{Owner: 3, Epoch: 6, LostAt: 3}, Void},
-		{"long ago", directory.Assignment{Owner: 2, Epoch: 9, LostAt: 3}, Void},
+		{"aborted, and another move begun", directory.Assignment{Primary: 1, Epoch: 5, To: 3, MoveID: 9, LostAt: 3}, Aborted},
+		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Void},
+		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Void},
+		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, LostAt: 3}, Void},
+		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, Taken: 4}, Void},
+		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 8, Taken: 4}, Exchanged},
+		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Void},
+		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Void},
 	} {
 		if got := Judge(moving, c.now); got != c.want {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
@@ -170,7 +170,7 @@ func TestSourceGivesUp(t *testing.T) {
 	}
 
 	s = begin()
-	expect(t, "gone", s.Assigned(directory.Assignment{Owner: 3, Epoch: 8}, 5), "Drop")
+	expect(t, "gone", s.Assigned(directory.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
 }
 
 // More changes than are sent hold the shard's clients back for moments; so they do at last
@@ -241,7 +241,7 @@ func TestTarget(t *testing.T) {
 }
 
 func TestTargetDiscards(t *testing.T) {
-	for _, p := range []directory.Assignment{aborted, {Owner: 2, Epoch: 6, LostAt: 99}, {Owner: 3, Epoch: 9}} {
+	for _, p := range []directory.Assignment{aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9}} {
 		g := NewTarget(0, moving)
 		g.Begin()
 		g.Frame(frame(FrameChunk, 0))

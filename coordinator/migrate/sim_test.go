@@ -58,7 +58,7 @@ type flight struct {
 
 func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Handler) *world {
 	w := &world{t: t, rand: rng.New(seed), table: table, run: run, model: map[string]string{}}
-	w.assigned = directory.Assignment{Owner: 1, Epoch: 1}
+	w.assigned = directory.Assignment{Primary: 1, Epoch: 1}
 	w.versions = []directory.Assignment{w.assigned}
 	for n := range 2 {
 		w.nodes[n+1] = &node{number: directory.Number(n + 1), seen: -1}
@@ -102,7 +102,7 @@ func (w *world) propose(f func()) {
 
 func (w *world) begin() {
 	p := w.assigned
-	p.To, p.MoveID = 3-p.Owner, uint64(len(w.versions))
+	p.To, p.MoveID = 3-p.Primary, uint64(len(w.versions))
 	w.changed(p)
 }
 
@@ -112,7 +112,7 @@ func (w *world) commit(move uint64) {
 		return
 	}
 	w.commits++
-	p.Owner, p.To, p.MoveID, p.Brought = p.To, 0, 0, move
+	p.Primary, p.To, p.MoveID, p.Brought = p.To, 0, 0, move
 	p.Epoch++
 	w.changed(p)
 }
@@ -134,7 +134,7 @@ func (w *world) crash(n *node) {
 	w.boot(n)
 	p := w.assigned
 	p.To, p.MoveID = 0, 0
-	if p.Owner == n.number {
+	if p.Primary == n.number {
 		p.Epoch++
 		p.LostAt = w.now
 		w.model = map[string]string{}
@@ -167,14 +167,14 @@ func (w *world) learn(n *node, version int) {
 	}
 	w.settle(n)
 	switch {
-	case p.MoveID != 0 && p.Owner == n.number && n.source == nil:
+	case p.MoveID != 0 && p.Primary == n.number && n.source == nil:
 		w.reopen(n, p)
 		n.source = NewSource(0, p, w.now)
 		w.carry(n, n.source.Begin(w.now))
 	case p.MoveID != 0 && p.To == n.number && n.target == nil:
 		n.target = NewTarget(0, p)
 		w.carry(n, n.target.Begin())
-	case p.Owner == n.number:
+	case p.Primary == n.number:
 		w.reopen(n, p)
 	}
 }
@@ -325,7 +325,7 @@ func (w *world) client(n *node) {
 }
 
 func (w *world) answered(n *node, words []string, answer string) {
-	if w.assigned.Owner != n.number && n.seen == len(w.versions)-1 {
+	if w.assigned.Primary != n.number && n.seen == len(w.versions)-1 {
 		w.t.Fatalf("node %d answers, and knows that it is not the owner", n.number)
 	}
 	was, there := w.model[words[1]]
@@ -425,11 +425,11 @@ func (w *world) end() {
 			return
 		}
 	}
-	w.t.Fatalf("the move does not end: %+v, %+v", w.assigned, w.nodes[w.assigned.Owner].source.Status())
+	w.t.Fatalf("the move does not end: %+v, %+v", w.assigned, w.nodes[w.assigned.Primary].source.Status())
 }
 
 func (w *world) check() {
-	owner, other := w.nodes[w.assigned.Owner], w.nodes[3-w.assigned.Owner]
+	owner, other := w.nodes[w.assigned.Primary], w.nodes[3-w.assigned.Primary]
 	if !owner.serves() || !other.e.Closed() {
 		w.t.Fatalf("the owner serves: %v, the other is closed: %v", owner.serves(), other.e.Closed())
 	}

@@ -23,7 +23,7 @@ type Member struct {
 
 // Shard describes a shard. One that is moving counts as its target's.
 type Shard struct {
-	Owner directory.Number // no member's number: nobody has it
+	Primary directory.Number // no member's number: nobody has it
 	// Load is its size, in any unit. 0: not known.
 	Load int64
 	// Work is how many commands it runs in a second.
@@ -138,15 +138,15 @@ func (p *planner) settle(members []Member) (homeless []Move) {
 		states[m.Number] = m.State
 	}
 	for i, s := range p.shards {
-		state, known := states[s.Owner]
+		state, known := states[s.Primary]
 		switch {
 		case known && state == directory.Up:
-			p.node(s.Owner).add(i, s.Load)
+			p.node(s.Primary).add(i, s.Load)
 		case known && (state == directory.Down || s.Pinned):
 		case known:
-			homeless = append(homeless, Move{Shard: i, From: s.Owner, Why: Evacuate})
+			homeless = append(homeless, Move{Shard: i, From: s.Primary, Why: Evacuate})
 		default:
-			homeless = append(homeless, Move{Shard: i, From: s.Owner, Why: Orphan})
+			homeless = append(homeless, Move{Shard: i, From: s.Primary, Why: Orphan})
 		}
 	}
 	slices.SortFunc(homeless, func(a, b Move) int {

@@ -15,7 +15,7 @@ import (
 func apply(shards []Shard, moves []Move) []Shard {
 	shards = slices.Clone(shards)
 	for _, m := range moves {
-		shards[m.Shard].Owner = m.To
+		shards[m.Shard].Primary = m.To
 	}
 	return shards
 }
@@ -23,7 +23,7 @@ func apply(shards []Shard, moves []Move) []Shard {
 func counts(shards []Shard) map[directory.Number]int {
 	c := map[directory.Number]int{}
 	for _, s := range shards {
-		c[s.Owner]++
+		c[s.Primary]++
 	}
 	return c
 }
@@ -31,7 +31,7 @@ func counts(shards []Shard) map[directory.Number]int {
 func loads(shards []Shard) map[directory.Number]int64 {
 	c := map[directory.Number]int64{}
 	for _, s := range shards {
-		c[s.Owner] += s.Load
+		c[s.Primary] += s.Load
 	}
 	return c
 }
@@ -56,7 +56,7 @@ func up(zones ...string) (members []Member) {
 
 func owned(owners ...int) (shards []Shard) {
 	for _, o := range owners {
-		shards = append(shards, Shard{Owner: directory.Number(o)})
+		shards = append(shards, Shard{Primary: directory.Number(o)})
 	}
 	return shards
 }
@@ -121,7 +121,7 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	}
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
 	for i := range shards {
-		shards[i].Owner = directory.Number(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
+		shards[i].Primary = directory.Number(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
 		if loaded {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load"))
 		}
@@ -168,7 +168,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 		}
 		seen := map[int]bool{}
 		for _, m := range moves {
-			if seen[m.Shard] || shards[m.Shard].Owner != m.From || m.From == m.To {
+			if seen[m.Shard] || shards[m.Shard].Primary != m.From || m.From == m.To {
 				t.Fatalf("bad move %v of %v", m, moves)
 			}
 			seen[m.Shard] = true
@@ -184,8 +184,8 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 			t.Fatalf("%d apart: %v", d, counts(after))
 		}
 		for i, s := range after {
-			if state, ok := stateOf(members, s.Owner); !ok || state == directory.Leaving {
-				t.Fatalf("shard %d is left with %d", i, s.Owner)
+			if state, ok := stateOf(members, s.Primary); !ok || state == directory.Leaving {
+				t.Fatalf("shard %d is left with %d", i, s.Primary)
 			}
 		}
 		if more := Plan(after, members, least); len(more) > 0 {

@@ -35,7 +35,7 @@ func Relief(shards []Shard, members []Member, leastLoad, leastWork int64) []Move
 		}
 		for _, s := range p.swaps(busy, idle, max(1, slack/2)) {
 			after := slices.Clone(shards)
-			after[s.give].Owner, after[s.take].Owner = idle.Number, busy.Number
+			after[s.give].Primary, after[s.take].Primary = idle.Number, busy.Number
 			if len(Plan(after, members, leastLoad)) == 0 {
 				return []Move{{s.give, busy.Number, idle.Number, Busy}, {s.take, idle.Number, busy.Number, Busy}}
 			}

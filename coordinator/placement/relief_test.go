@@ -15,19 +15,19 @@ func TestReliefEnds(t *testing.T) {
 			members[i].Number = directory.Number(i + 1)
 		}
 		for i := range shards {
-			shards[i] = Shard{Owner: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), Work: rapid.Int64Range(0, 1000).Draw(t, "work")}
+			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), Work: rapid.Int64Range(0, 1000).Draw(t, "work")}
 		}
 		apply := func(moves []Move) bool {
 			for _, m := range moves {
-				shards[m.Shard].Owner = m.To
+				shards[m.Shard].Primary = m.To
 			}
 			return len(moves) > 0
 		}
 		busiest := func() (most int64) {
 			work := map[directory.Number]int64{}
 			for _, s := range shards {
-				work[s.Owner] += s.Work
-				most = max(most, work[s.Owner])
+				work[s.Primary] += s.Work
+				most = max(most, work[s.Primary])
 			}
 			return most
 		}

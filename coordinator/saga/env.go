@@ -212,7 +212,7 @@ func (e *Env) strange(steps []Step) bool {
 		if s.Key > 0 && s.Each == nil {
 			at = e.ShardOf(s.Args[s.Key])
 		}
-		return s.Cmd != nil && d.Lacks(d.Assignments[at].Owner, s.Cmd.Number)
+		return s.Cmd != nil && d.Lacks(d.Assignments[at].Primary, s.Cmd.Number)
 	})
 }
 

@@ -203,7 +203,7 @@ func (r *Runner) release() {
 func (r *Runner) remote() bool {
 	for w, set := range r.need {
 		for ; set != 0; set &= set - 1 {
-			if r.env.Shards[w*64+bits.TrailingZeros64(set)].Owner() != 0 {
+			if r.env.Shards[w*64+bits.TrailingZeros64(set)].RemotePrimary() != 0 {
 				return true
 			}
 		}
@@ -315,7 +315,7 @@ func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
 // to a shard that it does not own yet: it acquires that if nobody else owns it.
 func (r *Runner) engine(at int) *engine.Engine {
 	if !r.have.has(at) {
-		if r.env.Shards[at].Owner() != 0 || !r.env.Shards[at].Mailbox.TryAcquireSpin() {
+		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryAcquireSpin() {
 			panic(escalate{})
 		}
 		if r.have.add(at); r.env.Shards[at].Engine.Closed() {

@@ -26,12 +26,12 @@ type stepPlace struct{ link, shard, reply int32 }
 
 // link returns the index of the participant that has a shard, a new one if there is none.
 func (c *Coordinator) link(shard int) int {
-	owner := c.where.Assignments[shard].Owner
-	if i := c.links.at(owner); i >= 0 {
+	primary := c.where.Assignments[shard].Primary
+	if i := c.links.at(primary); i >= 0 {
 		return i
 	}
-	l := link{to: owner}
-	if m := c.where.Member(owner); m != nil {
+	l := link{to: primary}
+	if m := c.where.Member(primary); m != nil {
 		l.process = m.Process
 	}
 	c.links = append(c.links, l)

@@ -102,8 +102,8 @@ func clustered(t *testing.T) (*gateway.Gateway, *fakeCluster) {
 	d.Members[0].SlotsPort, d.Members[1].SlotsPort = 7001, 7002 // the third knows of no such port
 	d.Members[2].State = directory.Down
 	d.Assignments = []directory.Assignment{
-		{Owner: 1, Epoch: 5}, {Owner: 1, Epoch: 7}, {Owner: 2, Epoch: 6, To: 1, MoveID: 8},
-		{Owner: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
+		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, To: 1, MoveID: 8},
+		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
 	where.Advance(&d)
 	f := &fakeCluster{where: where.Load, links: []session.Link{
@@ -192,7 +192,7 @@ func TestCopies(t *testing.T) {
 	for g.Server.Stats.Blocked.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	follow(func(d *directory.Directory) { d.Assignments[3].Owner = 1 })
+	follow(func(d *directory.Directory) { d.Assignments[3].Primary = 1 })
 	if got := <-waiting; got != ":1" {
 		t.Errorf("WAIT: %s", got)
 	}
@@ -294,7 +294,7 @@ func TestTroupeStatus(t *testing.T) {
 	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != session.Unknown {
 		t.Errorf("node 1: %+v", n)
 	}
-	if s := st.Shards[3]; s.Up || s.Owner != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 || s.LastSlot != 16383 {
+	if s := st.Shards[3]; s.Up || s.Primary != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 || s.LastSlot != 16383 {
 		t.Errorf("shard 3: %+v", s)
 	}
 	if m := st.Moves[0]; m.Shard != 2 || m.From != 2 || m.To != 1 || m.ID != 8 || m.KeysLeft != session.Unknown {

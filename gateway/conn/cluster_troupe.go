@@ -367,13 +367,13 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	assigned := &v.dir.Assignments[shard]
-	owner := v.member(assigned.Owner)
+	primary := v.member(assigned.Primary)
 	switch {
-	case assigned.Owner == m.Number && assigned.To == 0:
+	case assigned.Primary == m.Number && assigned.To == 0:
 		r.Out.OK()
 	case m.State != directory.Up:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and takes no shards", called(m), m.State)))
-	case owner == nil || owner.State == directory.Down:
+	case primary == nil || primary.State == directory.Down:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d is on a node that is down, so there is nothing to move", shard)))
 	default:
 		change(s, r, func(ctx context.Context, c session.Cluster) error { return c.Move(ctx, int(shard), m.Number) })

@@ -102,18 +102,18 @@ func called(m *directory.Member) string {
 // span is a range of slots with one owner.
 type span struct {
 	first, last int
-	owner       directory.Number
+	primary     directory.Number
 }
 
 // spans are all ranges, as long as can be, in the order of slots.
 func (v *view) spans() (list []span) {
 	for i, p := range v.dir.Assignments {
 		first, count := directory.Range(i, len(v.dir.Assignments))
-		if n := len(list); n > 0 && list[n-1].owner == p.Owner {
+		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
 			list[n-1].last = first + count - 1
 			continue
 		}
-		list = append(list, span{first, first + count - 1, p.Owner})
+		list = append(list, span{first, first + count - 1, p.Primary})
 	}
 	return list
 }
@@ -122,7 +122,7 @@ func (v *view) spans() (list []span) {
 // node is given a shard.
 func (v *view) epoch(n directory.Number) (newest uint64) {
 	for _, p := range v.dir.Assignments {
-		if p.Owner == n {
+		if p.Primary == n {
 			newest = max(newest, p.Epoch)
 		}
 	}
@@ -146,17 +146,17 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := viewOf(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[directory.Number]bool{}
 	for _, sp := range v.spans() {
-		owner := v.dir.Member(sp.owner)
-		if owner == nil {
+		primary := v.dir.Member(sp.primary)
+		if primary == nil {
 			continue
 		}
 		n := sp.last - sp.first + 1
 		assigned += n
-		size[sp.owner] = true
+		size[sp.primary] = true
 		switch {
-		case owner.State == directory.Down:
+		case primary.State == directory.Down:
 			failed += n
-		case unreachable(s.Server, owner):
+		case unreachable(s.Server, primary):
 			suspected += n
 		}
 	}
@@ -212,7 +212,7 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 		}
 		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, heard, v.epoch(m.Number), link)
 		for _, sp := range spans {
-			if sp.owner != m.Number {
+			if sp.primary != m.Number {
 				continue
 			}
 			if out = fmt.Appendf(out, " %d", sp.first); sp.last > sp.first {
@@ -228,10 +228,10 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 // does: CLUSTER SHARDS and NODES say that it is down.
 func clusterSlots(s *session.Session, r *session.LocalCall) {
 	v := viewOf(s)
-	spans := slices.DeleteFunc(v.spans(), func(sp span) bool { return v.member(sp.owner) == nil })
+	spans := slices.DeleteFunc(v.spans(), func(sp span) bool { return v.member(sp.primary) == nil })
 	r.Out.Array(len(spans))
 	for _, sp := range spans {
-		m := v.member(sp.owner)
+		m := v.member(sp.primary)
 		r.Out.Array(3)
 		r.Out.Int(int64(sp.first))
 		r.Out.Int(int64(sp.last))
@@ -249,7 +249,7 @@ func clusterShards(s *session.Session, r *session.LocalCall) {
 		m := &v.members[i]
 		var bounds []int
 		for _, sp := range spans {
-			if sp.owner == m.Number {
+			if sp.primary == m.Number {
 				bounds = append(bounds, sp.first, sp.last)
 			}
 		}

@@ -207,8 +207,8 @@ func lostShards(srv *session.Server) map[int]bool {
 	lost := map[int]bool{}
 	d := srv.Env.Where.Load()
 	for i := range d.Assignments {
-		owner := d.Assignments[i].Owner
-		if m := d.Member(owner); m == nil || m.State == directory.Down || owner != d.Self && srv.Streams.Suspected(owner) {
+		primary := d.Assignments[i].Primary
+		if m := d.Member(primary); m == nil || m.State == directory.Down || primary != d.Self && srv.Streams.Suspected(primary) {
 			lost[i] = true
 		}
 	}

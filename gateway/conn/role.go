@@ -203,7 +203,7 @@ func durability(r *session.LocalCall) (wanted marks.Durable, ok bool) {
 	case !replicasOK || numReplicas < 0:
 		r.Out.Error(errNumReplicas)
 	default:
-		return marks.Durable{Owners: local == 1, Replicas: int(min(numReplicas, directory.MaxReplicationFactor))}, true
+		return marks.Durable{Primaries: local == 1, Replicas: int(min(numReplicas, directory.MaxReplicationFactor))}, true
 	}
 	return wanted, false
 }
@@ -219,7 +219,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	if wanted.Owners && slices.ContainsFunc(s.Server.Env.Where.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Where.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
 		r.Out.Error(errNoAOF)
 		return
 	}
@@ -233,7 +233,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 		return enough
 	}, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		local := int64(0)
-		if is.Owners {
+		if is.Primaries {
 			local = 1
 		}
 		r.Out.Array(2)

@@ -80,12 +80,12 @@ type itself struct {
 
 // shard is one shard. Its copies are where those of its owner are.
 type shard struct {
-	Owner directory.Number `json:"owner"`
-	Up    bool             `json:"up"`
-	To    directory.Number `json:"to,omitempty"` // where it moves
-	Keys  int64            `json:"keys"`
-	Bytes int64            `json:"bytes"`
-	Work  int64            `json:"work"` // commands a second
+	Primary directory.Number `json:"owner"`
+	Up      bool             `json:"up"`
+	To      directory.Number `json:"to,omitempty"` // where it moves
+	Keys    int64            `json:"keys"`
+	Bytes   int64            `json:"bytes"`
+	Work    int64            `json:"work"` // commands a second
 }
 
 // second is what was measured in one, as figures.Values has it. Durations are in milliseconds.
@@ -157,7 +157,7 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 				}
 			}
 			for _, s := range t.node.Shards {
-				if s.Shard < len(v.Shards) && st.Shards[s.Shard].Owner == n.Number {
+				if s.Shard < len(v.Shards) && st.Shards[s.Shard].Primary == n.Number {
 					v.Shards[s.Shard] = shard{Keys: s.Keys, Bytes: s.Bytes, Work: s.Rate}
 				}
 			}
@@ -172,7 +172,7 @@ func (w *watcher) compose(st *session.ClusterStatus, now time.Time) *view {
 	})
 	for i := range st.Shards {
 		s := &v.Shards[i]
-		s.Owner, s.Up, s.To = st.Shards[i].Owner, st.Shards[i].Up, st.Shards[i].To
+		s.Primary, s.Up, s.To = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To
 	}
 	v.Usual = usualOf(c.Nodes)
 	v.Work, c.Stalled = w.work.look(jobsOf(st, c.Nodes), now)

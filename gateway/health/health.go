@@ -152,7 +152,7 @@ func noQuorum(c *Cluster) *Finding {
 func unserved(c *Cluster) *Finding {
 	st, down := c.Status, 0
 	for i := range st.Shards {
-		if !st.Shards[i].Up && !c.cutOff(st.Shards[i].Owner) {
+		if !st.Shards[i].Up && !c.cutOff(st.Shards[i].Primary) {
 			down++
 		}
 	}
@@ -246,9 +246,9 @@ func resting(st *session.ClusterStatus) *session.NodeStatus {
 }
 
 // uncopied counts the shards that no copy could take over, of the owners that count.
-func underReplicated(st *session.ClusterStatus, counts func(owner *session.NodeStatus) bool) (shards int) {
+func underReplicated(st *session.ClusterStatus, counts func(primary *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
-		if n := st.Node(st.Shards[i].Owner); n != nil && counts(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].Bare) {
+		if n := st.Node(st.Shards[i].Primary); n != nil && counts(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].Bare) {
 			shards++
 		}
 	}
@@ -262,7 +262,7 @@ func heldOnce(c *Cluster) *Finding {
 		return nil
 	}
 	waits := resting(st) != nil
-	short := underReplicated(st, func(owner *session.NodeStatus) bool { return !waits || len(owner.FilledAt) > 0 })
+	short := underReplicated(st, func(primary *session.NodeStatus) bool { return !waits || len(primary.FilledAt) > 0 })
 	if short == 0 {
 		return nil
 	}

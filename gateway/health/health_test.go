@@ -14,7 +14,7 @@ import (
 func three(copies int) *session.ClusterStatus {
 	st := &session.ClusterStatus{Quorum: true, Voters: []directory.Number{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
 	for i := range 12 {
-		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Owner: directory.Number(i%3 + 1), Up: true})
+		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: directory.Number(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		n := session.NodeStatus{Number: directory.Number(i + 1), Name: name, State: "up", Holding: session.Holding{Shards: 4}}
@@ -30,7 +30,7 @@ func three(copies int) *session.ClusterStatus {
 func die(st *session.ClusterStatus) {
 	st.Nodes[1].State, st.Nodes[1].Heard = session.Unreachable, 98_000
 	for i := range st.Shards {
-		st.Shards[i].Up = st.Shards[i].Owner != 2
+		st.Shards[i].Up = st.Shards[i].Primary != 2
 	}
 }
 
@@ -49,7 +49,7 @@ func TestJudge(t *testing.T) {
 		"two and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", Holding: session.Holding{Witness: true}}
 			for i := range st.Shards {
-				st.Shards[i].Owner = directory.Number(i%2 + 1)
+				st.Shards[i].Primary = directory.Number(i%2 + 1)
 			}
 		}, Well,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
@@ -62,8 +62,8 @@ func TestJudge(t *testing.T) {
 			die(st)
 			st.Nodes[1].Shards = 0
 			for i := range st.Shards {
-				if st.Shards[i].Owner == 2 {
-					st.Shards[i].Owner, st.Shards[i].Up = 3, true
+				if st.Shards[i].Primary == 2 {
+					st.Shards[i].Primary, st.Shards[i].Up = 3, true
 				}
 			}
 		}, Warn, []string{"b is gone. All data is served."}, "TROUPE FORGET b"},
@@ -101,7 +101,7 @@ func TestRest(t *testing.T) {
 		}
 		d.Members[1].State, d.Members[1].Resting = state, true
 		d.Members[2].InSync[0] = directory.Replica{Member: 1, Process: 1}
-		d.Assignments = []directory.Assignment{{Owner: 1}, {Owner: 3, Lender: 2, Bare: true}, {Owner: 3}}
+		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, Lender: 2, Bare: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.FilledAt) > 0 {
@@ -155,7 +155,7 @@ func TestJournal(t *testing.T) {
 			d.Members = append(d.Members, directory.Member{Number: directory.Number(i + 1), Name: name, Incarnation: 1, Standing: directory.Standing{State: directory.Up}})
 		}
 		for i := range d.Assignments {
-			d.Assignments[i].Owner = 1
+			d.Assignments[i].Primary = 1
 		}
 		change(d)
 		return d
@@ -163,7 +163,7 @@ func TestJournal(t *testing.T) {
 	move := func(n int) func(*directory.Directory) {
 		return func(d *directory.Directory) {
 			for i := range n {
-				d.Assignments[i].Owner, d.Assignments[i].Why = 2, uint8(placement.Even)
+				d.Assignments[i].Primary, d.Assignments[i].Why = 2, uint8(placement.Even)
 			}
 		}
 	}

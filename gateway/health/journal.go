@@ -125,16 +125,16 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 	var ways []way
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Owner == is.Owner || was.Owner == 0 || is.Owner == 0 || is.LostAt != was.LostAt || is.Taken != 0 && !is.HandedOver() {
+		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.Taken != 0 && !is.HandedOver() {
 			continue
 		}
 		why := session.WhyMoved(is)
 		if is.Lender != 0 || was.Lender != 0 {
 			why = "rest"
 		}
-		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Owner && w.to == is.Owner && w.why == why })
+		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Primary && w.to == is.Primary && w.why == why })
 		if at < 0 {
-			at, ways = len(ways), append(ways, way{from: was.Owner, to: is.Owner, why: why, last: i})
+			at, ways = len(ways), append(ways, way{from: was.Primary, to: is.Primary, why: why, last: i})
 		}
 		ways[at].shards++
 	}

@@ -100,8 +100,8 @@ var errNoRoom = fatal{errors.New("the keys do not fit into maxmemory: raise it, 
 
 // hasRoom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasRoom(srv *session.Server, shard int) bool {
-	if owner := srv.Env.Shards[shard].Owner(); owner != 0 {
-		return srv.HasMemory(owner)
+	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
+		return srv.HasMemory(primary)
 	}
 	return srv.Scarce(command.DenyOOM) == ""
 }

@@ -73,7 +73,7 @@ func (s *staged) verify(in io.Reader) (*rdb.Summary, error) {
 		}
 	}
 	for i, bytes := range sum.Memory {
-		if srv.Env.Shards[i].Owner() == 0 {
+		if srv.Env.Shards[i].RemotePrimary() == 0 {
 			s.memory += bytes
 		}
 	}

@@ -157,7 +157,7 @@ func (c *collector) cluster(s sink) {
 	for i := range d.Assignments {
 		_, n := directory.Range(i, d.Shards())
 		slots += n
-		if m := d.Member(d.Assignments[i].Owner); m == nil || m.State == directory.Down {
+		if m := d.Member(d.Assignments[i].Primary); m == nil || m.State == directory.Down {
 			down += n
 		}
 	}

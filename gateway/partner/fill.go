@@ -54,7 +54,7 @@ func (o *remoteReplica) fill(ctx context.Context, l *link) (has, error) {
 // opened tells whether all shards are open that the directory gives this node.
 func (o *remoteReplica) opened() bool {
 	d := o.p.o.Where.Load()
-	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.Mine(s.Index) && s.Owner() != 0 })
+	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.Mine(s.Index) && s.RemotePrimary() != 0 })
 }
 
 // missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it

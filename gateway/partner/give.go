@@ -69,7 +69,7 @@ func (p *Partners) FailoverPending() bool {
 	return slices.ContainsFunc(keeper{p}.counted(d), func(c *localReplica) bool {
 		n := c.of.Member
 		return whole(d, c) && len(d.InSync(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
-			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n })
+			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n })
 	})
 }
 
@@ -92,7 +92,7 @@ func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
 func lentBy(d *directory.Directory, lender directory.Number) (lent []int) {
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.Lender != 0 && (a.Lender == lender || lender == 0) {
+		if a.Primary == d.Self && a.Lender != 0 && (a.Lender == lender || lender == 0) {
 			lent = append(lent, i)
 		}
 	}

@@ -67,7 +67,7 @@ func (r *trio) assign(owner directory.Number, epoch uint64, taken directory.Proc
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
 	d.Former = []directory.Former{{Process: 1, Member: owner, Log: taken}}
-	a := directory.Assignment{Owner: owner, Since: 1, Epoch: epoch, Taken: taken, Bare: true}
+	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, Taken: taken, Bare: true}
 	a.Holders[0] = 3
 	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
 	r.where.Advance(&d)

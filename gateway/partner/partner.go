@@ -321,7 +321,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
 	bare := func(a directory.Assignment) bool {
-		return a.Owner == d.Self && a.Bare && (a.Lender == 0 || d.ReplicationFactor > 2)
+		return a.Primary == d.Self && a.Bare && (a.Lender == 0 || d.ReplicationFactor > 2)
 	}
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil

@@ -100,7 +100,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		Members: []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}, Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Owner: 1, Epoch: 1}
+		d.Assignments[i] = directory.Assignment{Primary: 1, Epoch: 1}
 	}
 	p.where = directory.NewStore(d)
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -201,7 +201,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplic
 		return wanted
 	}
 	for _, a := range d.Assignments {
-		if lender := d.Member(a.Lender); a.Owner == d.Self && lender != nil && lender.State == directory.Up {
+		if lender := d.Member(a.Lender); a.Primary == d.Self && lender != nil && lender.State == directory.Up {
 			wanted[directory.Replica{Member: lender.Number, Process: lender.Process}] = false
 		}
 	}
@@ -378,11 +378,11 @@ func (p *Partners) Hand(process directory.Process, shards []int) (map[int]replay
 func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	d := p.o.Where.Load()
 	a, me := &d.Assignments[shard], d.Me()
-	owner := d.Member(a.Owner)
-	if me == nil || owner == nil || !owner.HasInSyncReplica(me) {
+	primary := d.Member(a.Primary)
+	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false
 	}
-	c := p.copyOf(owner.Process)
+	c := p.copyOf(primary.Process)
 	if c == nil || !c.mu.TryLock() {
 		return false
 	}

@@ -22,7 +22,7 @@ func replace(t *testing.T, nodes []*node, d *directory.Directory, number directo
 		m := d.Member(number)
 		m.Incarnation, m.StreamPort = m.Incarnation+1000, n.addr.Port
 		for i := range d.Assignments {
-			if d.Assignments[i].Owner == number {
+			if d.Assignments[i].Primary == number {
 				d.Assignments[i].Epoch = 5 // as do asks for
 			}
 		}
@@ -101,7 +101,7 @@ func TestUpdate(t *testing.T) {
 		d = changed(d, func(d *directory.Directory) {
 			d.Members = d.Members[:1]
 			for i := range d.Assignments {
-				d.Assignments[i].Owner = 1
+				d.Assignments[i].Primary = 1
 			}
 		})
 		n.follow(d, 1)

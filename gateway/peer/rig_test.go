@@ -58,7 +58,7 @@ func plan(n int) *directory.Directory {
 		Slots: slots, Epoch: 2, ClusterID: clusterID, Cluster: "test", Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Owner: directory.Number(i%n + 1), Epoch: 5}
+		d.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 5}
 	}
 	for i := range n {
 		d.Members = append(d.Members, directory.Member{

@@ -229,7 +229,7 @@ type ShardStatus struct {
 	Shard     int              `json:"shard"`
 	FirstSlot int              `json:"first_slot"`
 	LastSlot  int              `json:"last_slot"`
-	Owner     directory.Number `json:"owner"` // 0: nobody
+	Primary   directory.Number `json:"owner"` // 0: nobody
 	Epoch     uint64           `json:"epoch"`
 	Up        bool             `json:"up"`        // it is served
 	Keys      int64            `json:"keys"`      // of all databases; Unknown: nobody told
@@ -300,16 +300,16 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 	owned := map[directory.Number]int{}
 	for i, p := range d.Assignments {
 		first, count := directory.Range(i, d.Shards())
-		owner := d.Member(p.Owner)
+		primary := d.Member(p.Primary)
 		st.Shards[i] = ShardStatus{
-			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Owner: p.Owner, Epoch: p.Epoch,
-			Up: owner != nil && owner.State != directory.Down, Keys: Unknown,
+			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: p.Primary, Epoch: p.Epoch,
+			Up: primary != nil && primary.State != directory.Down, Keys: Unknown,
 			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.To, Bare: p.Bare,
 		}
-		owned[p.Owner]++
+		owned[p.Primary]++
 		if p.To != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Owner, To: p.To, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
+				ID: p.MoveID, Shard: i, From: p.Primary, To: p.To, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
 			})
 		}
 	}
@@ -327,7 +327,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 				st.Nodes[i].StaleAt = by.Number
 			}
 		}
-		bare := func(a directory.Assignment) bool { return a.Owner == m.Number && a.Bare }
+		bare := func(a directory.Assignment) bool { return a.Primary == m.Number && a.Bare }
 		if by := d.Member(m.StoredAt); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
 			st.Nodes[i].StoredAt = by.Number
 		}
@@ -356,7 +356,7 @@ func replicasOf(d *directory.Directory, m *directory.Member) (has, filled []dire
 // to its lender only.
 func fills(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
-		return a.Owner == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
+		return a.Primary == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
 	}
 	return !replica.Resting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
 }
@@ -376,7 +376,7 @@ func (st *ClusterStatus) Judge(quorum bool, silent func(directory.Number) bool) 
 	}
 	for i := range st.Shards {
 		s := &st.Shards[i]
-		if n := st.Node(s.Owner); n == nil || n.State == Unreachable || !quorum {
+		if n := st.Node(s.Primary); n == nil || n.State == Unreachable || !quorum {
 			s.Up = false
 		}
 	}

@@ -21,7 +21,7 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 		return false
 	}
 	w, conn := f.s.w, f.s.Conn
-	to, in := w.ownerOfAll(call)
+	to, in := w.soleRemotePrimary(call)
 	if to == 0 {
 		return false
 	}
@@ -54,24 +54,24 @@ func (f *inflight) resendCall(r *retry) {
 
 // ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
 // these are the keys that it probably reads.
-func (w *worker) ownerOfAll(call *saga.Call) (owner directory.Number, in uint16) {
+func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.Number, in uint16) {
 	env := w.srv.Env
 	if in, ok := env.Begins(call); ok {
-		return env.Shards[env.Slots.Shard(in)].Owner(), in
+		return env.Shards[env.Slots.Shard(in)].RemotePrimary(), in
 	}
 	if call.Cmd.Route != command.RouteSaga {
 		return 0, 0
 	}
 	for _, k := range w.keysOf(call.Cmd, call.Args) {
 		in = slot.Of(call.Args[k.Pos])
-		switch has := env.Shards[env.Slots.Shard(in)].Owner(); {
-		case has == 0 || owner != 0 && has != owner:
+		switch has := env.Shards[env.Slots.Shard(in)].RemotePrimary(); {
+		case has == 0 || primary != 0 && has != primary:
 			return 0, 0
 		default:
-			owner = has
+			primary = has
 		}
 	}
-	return owner, in
+	return primary, in
 }
 
 // keysOf returns the positions of a command's keys, in memory of the loop.

@@ -54,9 +54,9 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	}
 	in := slot.Of(args[key])
 	h := env.Shards[env.Slots.Shard(in)]
-	if owner := h.Owner(); owner != 0 {
+	if primary := h.RemotePrimary(); primary != 0 {
 		r.release()
-		s.inflight.forward(owner, keyCommand{info, s.DB, in, args, client})
+		s.inflight.forward(primary, keyCommand{info, s.DB, in, args, client})
 		return
 	}
 	out := s.Replies.out()

@@ -56,14 +56,14 @@ type retries struct {
 func (r *retries) any() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the node that has its shard, unless a copy here will do.
-func (f *inflight) forward(owner directory.Number, c keyCommand) {
+func (f *inflight) forward(primary directory.Number, c keyCommand) {
 	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && f.s.readFromReplica(c) {
 		return
 	}
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
 	assigned := &f.dir.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
-	if assigned.Owner == owner && !f.retries.any() && !f.dir.Lacks(owner, c.cmd.Number) && f.request(assigned, &c, ticket) {
+	if assigned.Primary == primary && !f.retries.any() && !f.dir.Lacks(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
 		return
 	}
 	c.args = words.Clone(c.args)
@@ -83,7 +83,7 @@ func (f *inflight) request(to *directory.Assignment, c *keyCommand, ticket uint6
 	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
 	a := f.s.Replies.find(ticket)
 	f.tag(&w.remote, a)
-	ok := w.loop.Forward(to.Owner, &w.remote, conn, f, ticket)
+	ok := w.loop.Forward(to.Primary, &w.remote, conn, f, ticket)
 	w.remote.Args = nil // they are the connection's
 	if ok {
 		f.departed(a)
@@ -234,27 +234,27 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	srv, w := f.s.Server, f.s.w
 	index := srv.Env.Slots.Shard(r.slot)
 	assigned, h := &f.dir.Assignments[index], srv.Env.Shards[index]
-	now, remote := w.clock(), assigned.Owner != f.dir.Self
+	now, remote := w.clock(), assigned.Primary != f.dir.Self
 	switch {
-	case remote && srv.down(f.dir, assigned.Owner):
-		if f.dir.Survives(assigned.Owner) { // its copy will take over
+	case remote && srv.down(f.dir, assigned.Primary):
+		if f.dir.Survives(assigned.Primary) { // its copy will take over
 			return "", false
 		}
-		if m := f.dir.Member(assigned.Owner); m != nil && m.Disk != 0 {
+		if m := f.dir.Member(assigned.Primary); m != nil && m.Disk != 0 {
 			return errNodeAway, false
 		}
 		return errNodeDown, false
-	case f.dir.Lacks(assigned.Owner, r.cmd.Number):
+	case f.dir.Lacks(assigned.Primary, r.cmd.Number):
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
-	case remote && srv.Streams.Unreached(assigned.Owner) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
+	case remote && srv.Streams.Unreached(assigned.Primary) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
 		return errNodeBusy, false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)
 	case w.fenced:
 		return errFenced, false
-	case h.Owner() != 0: // the shard has not arrived here yet
+	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
 	a := f.s.Replies.find(r.ticket)

@@ -51,11 +51,11 @@ func TestWritersWhileShardsMove(t *testing.T) {
 // move gives a shard to another node. The one that has it learns of it first.
 func (tr *troupe) move(r *rand.Rand) {
 	index := r.IntN(troupeShards)
-	from := int(tr.dir.Assignments[index].Owner) - 1
+	from := int(tr.dir.Assignments[index].Primary) - 1
 	to := (from + 1 + r.IntN(2)) % 3
 	tr.change(func(d *directory.Directory) {
 		p := &d.Assignments[index]
-		p.Owner, p.Epoch, p.LostAt = directory.Number(to+1), p.Epoch+1, int64(d.Epoch)
+		p.Primary, p.Epoch, p.LostAt = directory.Number(to+1), p.Epoch+1, int64(d.Epoch)
 	})
 	tr.follow(from)
 	tr.settle(from, index)
@@ -193,8 +193,8 @@ func TestCopyTakesOver(t *testing.T) {
 		tr.change(func(d *directory.Directory) {
 			d.Members[1].InSync, d.Members[1].Process = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 			for i := range d.Assignments {
-				if p := &d.Assignments[i]; p.Owner == 2 {
-					p.Owner, p.Epoch, p.Bare = 3, p.Epoch+1, true
+				if p := &d.Assignments[i]; p.Primary == 2 {
+					p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true
 				}
 			}
 		})
@@ -231,8 +231,8 @@ func TestNodeLeavesWithCommandsUnderWay(t *testing.T) {
 			tr.change(func(d *directory.Directory) {
 				d.Members = append(d.Members[:1], d.Members[2:]...)
 				for i := range d.Assignments {
-					if p := &d.Assignments[i]; p.Owner == 2 {
-						p.Owner, p.Epoch, p.LostAt = 3, p.Epoch+1, int64(d.Epoch)
+					if p := &d.Assignments[i]; p.Primary == 2 {
+						p.Primary, p.Epoch, p.LostAt = 3, p.Epoch+1, int64(d.Epoch)
 					}
 				}
 			})

@@ -46,7 +46,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 		Assignments: make([]directory.Assignment, troupeShards),
 	}}
 	for i := range tr.dir.Assignments {
-		tr.dir.Assignments[i] = directory.Assignment{Owner: directory.Number(i%n + 1), Epoch: 1}
+		tr.dir.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -146,13 +146,13 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 		return ""
 	}
 	env, keys := s.Server.Env, s.w.keysOf(info, args)
-	judgedByOwner := info.Route == command.RouteSingle && s.tx.queue == nil
+	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
-		switch owner := env.Shards[index].Owner(); {
-		case owner == 0 && s.router.full, owner != 0 && !judgedByOwner && others.nodes[owner].Load() >= now:
+		switch primary := env.Shards[index].RemotePrimary(); {
+		case primary == 0 && s.router.full, primary != 0 && !checkedByPrimary && others.nodes[primary].Load() >= now:
 			return errOOM
-		case !judgedByOwner && slices.Contains(fullShards, index):
+		case !checkedByPrimary && slices.Contains(fullShards, index):
 			return reply.ErrShardFull
 		}
 	}

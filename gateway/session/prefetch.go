@@ -100,7 +100,7 @@ func (a *prefetched) add(env *saga.Env, db int, args [][]byte) bool {
 	}
 	key := args[info.KeyPos]
 	in := slot.Of(key)
-	if h := env.Shards[env.Slots.Shard(in)]; h.Owner() == 0 {
+	if h := env.Shards[env.Slots.Shard(in)]; h.RemotePrimary() == 0 {
 		a.keys.Add(h, db, in, key)
 	}
 	return true

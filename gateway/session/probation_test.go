@@ -47,8 +47,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tr.change(func(d *directory.Directory) {
 		d.Members[1].State, d.Members[1].InSync, d.Members[1].Process = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 		for i := range d.Assignments {
-			if p := &d.Assignments[i]; p.Owner == 2 {
-				p.Owner, p.Epoch, p.Bare = 3, p.Epoch+1, true
+			if p := &d.Assignments[i]; p.Primary == 2 {
+				p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true
 			}
 		}
 	})

@@ -29,7 +29,7 @@ func (b *blocking) moved(d *directory.Directory) *stand {
 	for i := range b.stands {
 		at := &b.stands[i]
 		p := &d.Assignments[at.shard]
-		if m := d.Member(p.Owner); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.Survives(m.Number) {
+		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.Survives(m.Number) {
 			return at
 		}
 	}

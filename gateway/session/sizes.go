@@ -64,7 +64,7 @@ func (z *sizes) look() {
 	for i := range d.Members {
 		n := nodeTally{node: d.Members[i].Number}
 		switch {
-		case !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Owner == n.node }):
+		case !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n.node }):
 			continue
 		case n.node != d.Self:
 			if w.loop.Tally(n.node, z, uint64(len(z.now))) {

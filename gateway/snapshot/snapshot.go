@@ -107,7 +107,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 	s := &Sources{x: x, name: newName(), where: d, nodes: append(x.srv.Others(), d.Self)}
 	if begin == askSnapshot { // A node without shards only contributes published messages, and only to the feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.Number) bool {
-			owns := func(a directory.Assignment) bool { return a.Owner == n }
+			owns := func(a directory.Assignment) bool { return a.Primary == n }
 			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
 		})
 	}

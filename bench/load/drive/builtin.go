@@ -172,7 +172,7 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 		return d.prefill(ctx, job, fill, &routes{endpoints: job.Endpoints}, size, workload.NewSequence(size))
 	}
 	var all Outcome
-	for node, owner := range job.owners() {
+	for node, primary := range job.primaries() {
 		own, err := newOwned(workload.NewSequence(size), fill.Key, job.Slots, node, endless)
 		if err != nil {
 			return Outcome{}, err
@@ -181,7 +181,7 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 		if count == 0 {
 			continue
 		}
-		out, err := d.prefill(ctx, job, fill, &routes{endpoints: []target.Endpoint{owner}}, count, own)
+		out, err := d.prefill(ctx, job, fill, &routes{endpoints: []target.Endpoint{primary}}, count, own)
 		if err != nil {
 			return Outcome{}, err
 		}

@@ -28,7 +28,7 @@ func newRoutes(job *Job, key string) (*routes, error) {
 		return &routes{endpoints: job.Endpoints}, nil
 	}
 	if key == "" {
-		return &routes{endpoints: job.owners()}, nil
+		return &routes{endpoints: job.primaries()}, nil
 	}
 	k, ok := workload.NewKey(key)
 	if !ok {
@@ -36,7 +36,7 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	}
 	r := &routes{space: k.Space}
 	var weights []int
-	for node, e := range job.owners() {
+	for node, e := range job.primaries() {
 		first, err := newOwned(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node, endless)
 		if err != nil {
 			return nil, err
@@ -59,7 +59,7 @@ func newRoutes(job *Job, key string) (*routes, error) {
 }
 
 // owners are the endpoints of the owners of slots, in the order of Slots.Nodes.
-func (j *Job) owners() []target.Endpoint {
+func (j *Job) primaries() []target.Endpoint {
 	all := make([]target.Endpoint, len(j.Slots.Nodes))
 	for i, addr := range j.Slots.Nodes {
 		all[i] = j.Endpoints[0] // its user and password
@@ -151,7 +151,7 @@ func (o *owned) Next() uint64 {
 	return o.fallback
 }
 
-func (o *owned) has(n uint64) bool { return o.slots.Owner(o.key.Of(n)) == o.node }
+func (o *owned) has(n uint64) bool { return o.slots.Primary(o.key.Of(n)) == o.node }
 
 // count returns how many numbers below end it owns.
 func (o *owned) count(end uint64) (sum uint64) {

@@ -138,7 +138,7 @@ func (r *steady) refresh(ctx context.Context, since time.Time) {
 	}
 	job := r.Jobs[0]
 	job.Slots = old.slots
-	slots, err := target.AskSlots(ctx, append(slices.Clone(job.Endpoints), job.owners()...))
+	slots, err := target.AskSlots(ctx, append(slices.Clone(job.Endpoints), job.primaries()...))
 	if err == nil {
 		var made *routing
 		if made, err = r.newRouting(slots); err == nil {

@@ -70,7 +70,7 @@ func (s *Started) form(ctx context.Context) error {
 
 // agree waits until every process says that the cluster is well and that all
 // slots are owned by so many of its members.
-func (s *Started) agree(ctx context.Context, owners int, limit time.Duration) error {
+func (s *Started) agree(ctx context.Context, primaries int, limit time.Duration) error {
 	for _, p := range s.programs {
 		err := p.await(ctx, limit, func(ctx context.Context) error {
 			c, addr, err := Endpoint{Addr: p.addr}.atSlots(ctx)
@@ -82,8 +82,8 @@ func (s *Started) agree(ctx context.Context, owners int, limit time.Duration) er
 			if err != nil {
 				return err
 			}
-			if len(m.Nodes) != owners {
-				return fmt.Errorf("%s knows of %d owners of slots, not of %d", p.addr, len(m.Nodes), owners)
+			if len(m.Nodes) != primaries {
+				return fmt.Errorf("%s knows of %d owners of slots, not of %d", p.addr, len(m.Nodes), primaries)
 			}
 			info, err := c.do("CLUSTER", "INFO")
 			if err == nil && !strings.Contains(info, "cluster_state:ok") {

@@ -133,7 +133,7 @@ func TestParseSlots(t *testing.T) {
 	if m.Owned(0) != 100+383 || m.Owned(1) != slot.Count-483 {
 		t.Fatalf("%d and %d slots", m.Owned(0), m.Owned(1))
 	}
-	if m.Owner([]byte("123456789")) != 1 { // slot 12739
+	if m.Primary([]byte("123456789")) != 1 { // slot 12739
 		t.Fatal("a key is at the wrong node")
 	}
 	for want, bad := range map[string]any{

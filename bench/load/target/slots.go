@@ -18,21 +18,21 @@ type SlotMap struct {
 	// Nodes are the addresses of the owners, in the order of their first slots.
 	Nodes []string
 
-	owner [slot.Count]uint16 // an index into Nodes
-	owned []int              // slots of each of Nodes
+	primary [slot.Count]uint16 // an index into Nodes
+	owned   []int              // slots of each of Nodes
 }
 
 // noOwner marks a slot while a map is read.
 const noOwner = 1<<16 - 1
 
 // Owner returns the index in Nodes of the server that owns a key.
-func (m *SlotMap) Owner(key []byte) int { return int(m.owner[slot.Of(key)]) }
+func (m *SlotMap) Primary(key []byte) int { return int(m.primary[slot.Of(key)]) }
 
 // Owned returns how many slots a server owns.
 func (m *SlotMap) Owned(node int) int { return m.owned[node] }
 
 func (m *SlotMap) equal(o *SlotMap) bool {
-	return slices.Equal(m.Nodes, o.Nodes) && m.owner == o.owner
+	return slices.Equal(m.Nodes, o.Nodes) && m.primary == o.primary
 }
 
 // Slots asks the server which server owns which slot.
@@ -90,8 +90,8 @@ func parseSlots(reply any, asked string) (*SlotMap, error) {
 		return nil, fmt.Errorf("%.60v is no list of ranges", reply)
 	}
 	m := &SlotMap{}
-	for s := range m.owner {
-		m.owner[s] = noOwner
+	for s := range m.primary {
+		m.primary[s] = noOwner
 	}
 	for _, r := range ranges {
 		first, last, addr, err := parseRange(r, asked)
@@ -100,13 +100,13 @@ func parseSlots(reply any, asked string) (*SlotMap, error) {
 		}
 		node := m.node(addr)
 		for s := first; s <= last; s++ {
-			if m.owner[s] == noOwner {
+			if m.primary[s] == noOwner {
 				m.owned[node]++
 			}
-			m.owner[s] = uint16(node)
+			m.primary[s] = uint16(node)
 		}
 	}
-	for s, o := range m.owner {
+	for s, o := range m.primary {
 		if o == noOwner {
 			return nil, fmt.Errorf("nobody owns slot %d: is the cluster whole?", s)
 		}
@@ -135,12 +135,12 @@ func parseRange(r any, asked string) (first, last int, addr string, err error) {
 	if errFirst != nil || errLast != nil || first < 0 || last < first || last >= slot.Count {
 		return 0, 0, "", fmt.Errorf("%v to %v is no range of slots", fields[0], fields[1])
 	}
-	owner, ok := fields[2].([]any)
-	if !ok || len(owner) < 2 {
+	primary, ok := fields[2].([]any)
+	if !ok || len(primary) < 2 {
 		return 0, 0, "", fmt.Errorf("%.60v is no owner", fields[2])
 	}
-	host, _ := owner[0].(string)
-	port, ok := owner[1].(string)
+	host, _ := primary[0].(string)
+	port, ok := primary[1].(string)
 	if !ok {
 		return 0, 0, "", fmt.Errorf("%.60v has no port", fields[2])
 	}

@@ -64,7 +64,7 @@ type holder struct {
 func Shards(d *directory.Directory, of, holder directory.Process) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
-		if a.Owner == d.Self && a.Taken == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
+		if a.Primary == d.Self && a.Taken == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
 			epochs[i] = a.Epoch
 		}
 	}
