@@ -173,7 +173,7 @@ func (r *following) quick(list ...directory.Assignment) {
 	for !h.Mailbox.TryAcquire() {
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Release()
+	defer h.Mailbox.Unlock()
 	for _, p := range list {
 		r.to(p)
 	}

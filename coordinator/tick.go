@@ -20,7 +20,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 		if !h.Mailbox.TryAcquire() {
 			return false, false
 		}
-		defer h.Mailbox.Release()
+		defer h.Mailbox.Unlock()
 		return true, !h.Mailbox.Invoke(step) || !more
 	}
 	keys, behind := int64(0), []*shard.Handle(nil)

@@ -23,7 +23,7 @@ func TestCallsAreSentWhole(t *testing.T) {
 			h := nodes[owner].Node.Env.Shards[at]
 			for !h.Mailbox.TryAcquireSpin() {
 			}
-			defer h.Mailbox.Release()
+			defer h.Mailbox.Unlock()
 			return h.Engine.Commands
 		}
 		other := 0

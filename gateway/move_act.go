@@ -108,7 +108,7 @@ func (v *mover) work(r result, f func(e *engine.Engine, r *result)) {
 func (v *mover) onShard(f func(e *engine.Engine)) {
 	if l := v.handle.Mailbox; l.TryAcquireSpin() {
 		l.Invoke(shard.Func(f))
-		l.Release()
+		l.Unlock()
 		return
 	}
 	v.handle.Tell(shard.Func(f))

@@ -332,7 +332,7 @@ func TestDebugOfTheCluster(t *testing.T) {
 				if h.Engine.KS.ActiveExpiryOff != off {
 					t.Errorf("node %d, shard %d: off is %v", i+1, h.Index, !off)
 				}
-				h.Mailbox.Release()
+				h.Mailbox.Unlock()
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func busyShard(t *testing.T, g *gateway.Gateway) (release func()) {
 	for _, h := range g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
 			eventually(t, "an idle shard", h.Mailbox.TryAcquire)
-			return h.Mailbox.Release
+			return h.Mailbox.Unlock
 		}
 	}
 	t.Fatal("the node has no shards")

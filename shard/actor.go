@@ -42,7 +42,7 @@ func (h *Handle) Do(t *engine.Task) (idle bool) {
 		if !done {
 			h.Mailbox.Escalate(recover(), t)
 		}
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 	}()
 	h.Engine.Do(t)
 	h.Engine.Settle()

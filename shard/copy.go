@@ -151,7 +151,7 @@ func (h *Handle) Call(f func(*engine.Engine)) {
 	})
 	if h.Mailbox.TryAcquireSpin() {
 		h.Mailbox.Invoke(run)
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 	} else {
 		h.Tell(run)
 	}

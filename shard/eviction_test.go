@@ -96,7 +96,7 @@ func (n *limited) do(words ...string) string {
 	for !h.Mailbox.TryAcquire() { // it has just been started
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Release()
+	defer h.Mailbox.Unlock()
 	var out reply.Writer
 	if !h.Mailbox.Invoke(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
 		n.t.Fatal("a command has panicked")

@@ -61,8 +61,8 @@ const (
 
 // MakeRoom evicts keys as long as the node has more in use than it may, and for a bounded time. own is the shard whose
 // mailbox the caller owns, or nil.
-func (m *Memory) MakeRoom(own *Handle, o *engine.Eviction) Room {
-	if m.Over() && m.Freeing() && m.freeDeleted(own) {
+func (m *Memory) MakeRoom(locked *Handle, o *engine.Eviction) Room {
+	if m.Over() && m.Freeing() && m.freeDeleted(locked) {
 		return Scarce
 	}
 	switch {
@@ -77,14 +77,14 @@ func (m *Memory) MakeRoom(own *Handle, o *engine.Eviction) Room {
 	default:
 		v = newEvictor(m)
 	}
-	v.own = own
+	v.locked = locked
 	v.timed, v.longest = m.watch.Load(), 0
 	began := time.Now()
 	room := v.run(began, evictionTime(o.Tenacity))
 	if v.timed != nil {
 		(*v.timed)(time.Since(began), v.longest)
 	}
-	v.own, v.timed = nil, nil
+	v.locked, v.timed = nil, nil
 	select {
 	case m.spare <- v:
 	default:
@@ -98,12 +98,12 @@ const maxFreeTime = 500 * time.Microsecond
 // freeDeleted frees deleted values until the node is within its limit. It reports whether it stopped early, because time
 // ran out or a shard was busy. The caller must then neither evict keys nor refuse a write, because the memory is about to
 // become available. own is as in MakeRoom.
-func (m *Memory) freeDeleted(own *Handle) (unfinished bool) {
+func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 	for began := time.Now(); m.Over(); {
 		if time.Since(began) > maxFreeTime {
 			return true
 		}
-		freed, busy := m.freeShards(own)
+		freed, busy := m.freeShards(locked)
 		if f := m.freeReplicas.Load(); f != nil && m.FreeingReplicas.Load() > 0 && (*f)() {
 			freed = true
 		}
@@ -117,16 +117,16 @@ func (m *Memory) freeDeleted(own *Handle) (unfinished bool) {
 var freeSome = Func(func(e *engine.Engine) { e.FreeDeleted() })
 
 // freeShards frees a bounded part of the deleted values in each shard that is not busy.
-func (m *Memory) freeShards(own *Handle) (freed, busy bool) {
+func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 	for _, h := range m.shards {
 		switch {
 		case !h.Engine.Freeing.Load():
-		case h == own:
+		case h == locked:
 			h.Mailbox.Invoke(freeSome)
 			freed = true
 		case h.Mailbox.TryAcquireSpin():
 			h.Mailbox.Invoke(freeSome)
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 			freed = true
 		default:
 			busy = true
@@ -158,7 +158,7 @@ func evictionTime(tenacity int) time.Duration {
 // evictor chooses keys of all shards of a node, and evicts them.
 type evictor struct {
 	*Memory
-	own     *Handle // see MakeRoom
+	locked  *Handle // see MakeRoom
 	pool    evict.Pool
 	next    func() uint64 // random numbers
 	upTo    []int64       // how many keys can be evicted in a shard and all before it
@@ -251,11 +251,11 @@ func (v *evictor) visit(at int, f Func, tries int) (there bool) {
 	v.at, v.done = at, false
 	h := v.shards[at]
 	switch {
-	case h == v.own:
+	case h == v.locked:
 	case h.RemotePrimary() != 0 || !acquire(h, tries):
 		return false
 	default:
-		defer h.Mailbox.Release()
+		defer h.Mailbox.Unlock()
 	}
 	h.Mailbox.Invoke(f)
 	return true

@@ -48,7 +48,7 @@ func (a *Prefetcher) Fetch() {
 		a.acquire()
 		a.follow()
 		for _, h := range a.shards {
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		}
 	}
 	clear(a.list) // names are the caller's memory

@@ -11,7 +11,7 @@ import (
 // States of a mailbox.
 const (
 	free int32 = iota
-	owned
+	locked
 )
 
 // throughput is how many messages a drain runs before it lets other goroutines run.
@@ -93,7 +93,7 @@ func (m *Mailbox) PostSystemMessage(message any) {
 // so that a caller never overtakes a message that was posted before.
 func (m *Mailbox) TryAcquire() bool {
 	return m.state.Load() == free && m.pending.Load() == 0 && !m.suspended.Load() &&
-		m.state.CompareAndSwap(free, owned)
+		m.state.CompareAndSwap(free, locked)
 }
 
 // TryAcquireSpin is TryAcquire, tried for about a microsecond.
@@ -112,7 +112,7 @@ func (m *Mailbox) TryAcquireSpin() bool {
 // Release ends the caller's ownership. Before that it runs messages that were posted
 // meanwhile, so that a moment's contention costs no switch of goroutines. These are
 // maxHelped at most, so that the next owner need not wait long; a drain runs the rest.
-func (m *Mailbox) Release() {
+func (m *Mailbox) Unlock() {
 	for range maxHelped {
 		if m.pending.Load() == 0 {
 			break
@@ -178,7 +178,7 @@ func (m *Mailbox) runnable() bool {
 }
 
 func (m *Mailbox) schedule() {
-	if m.runnable() && m.state.CompareAndSwap(free, owned) {
+	if m.runnable() && m.state.CompareAndSwap(free, locked) {
 		m.dispatcher.Schedule(m.drain)
 	}
 }

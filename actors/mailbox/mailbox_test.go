@@ -86,9 +86,9 @@ func TestLeaseKeepsOthersOut(t *testing.T) {
 	if c.total != 0 {
 		t.Fatal("a message ran while the mailbox was owned")
 	}
-	l.Release() // runs them
+	l.Unlock() // runs them
 	acquire(t, l)
-	defer l.Release()
+	defer l.Unlock()
 	if len(c.order) != 3 || c.order[0] != 1 || c.order[2] != 3 {
 		t.Fatalf("messages ran as %v", c.order)
 	}
@@ -101,12 +101,12 @@ func TestLeaseIsNotTakenBeforeWhatWaits(t *testing.T) {
 		acquire(t, l)
 		system.Root.Send(pid, add(0))
 		before := c.total
-		l.Release()
+		l.Unlock()
 		acquire(t, l) // only once the message has run
 		if c.total != before+1 {
 			t.Fatal("the mailbox was acquired while a message waited")
 		}
-		l.Release()
+		l.Unlock()
 	}
 }
 
@@ -117,7 +117,7 @@ func TestManyOwnersAndPosters(t *testing.T) {
 	var wg sync.WaitGroup
 	inline := func() {
 		l.Invoke(add(0))
-		l.Release()
+		l.Unlock()
 	}
 	for w := range workers {
 		wg.Go(func() {
@@ -139,7 +139,7 @@ func TestManyOwnersAndPosters(t *testing.T) {
 	wg.Wait()
 	eventually(t, func() bool { return l.UserMessageCount() == 0 })
 	acquire(t, l)
-	defer l.Release()
+	defer l.Unlock()
 	if c.total != workers*each {
 		t.Fatalf("%d of %d messages ran", c.total, workers*each)
 	}
@@ -152,12 +152,12 @@ func TestPanicEscalatesAndTheActorComesBack(t *testing.T) {
 	if l.Invoke(fail{}) {
 		t.Fatal("a panic was reported as success")
 	}
-	l.Release()
+	l.Unlock()
 	// The supervisor restarts it; the producer gives the same state again.
 	eventually(t, func() bool { return c.started.Load() == 2 })
 	system.Root.Send(pid, add(7))
 	eventually(t, func() bool { return l.UserMessageCount() == 0 && l.TryAcquire() })
-	defer l.Release()
+	defer l.Unlock()
 	if c.total != 1 || l.Recovered() != 1 {
 		t.Fatalf("after the restart: %d messages ran, %d panics counted", c.total, l.Recovered())
 	}
@@ -171,7 +171,7 @@ func TestPanicInAPostedMessage(t *testing.T) {
 		system.Root.Send(pid, add(i+1))
 	}
 	eventually(t, func() bool { return l.Recovered() == 5 && l.UserMessageCount() == 0 && l.TryAcquire() })
-	defer l.Release()
+	defer l.Unlock()
 	if c.total != 5 {
 		t.Fatalf("%d of 5 messages ran between panics", c.total)
 	}
@@ -186,7 +186,7 @@ func TestInvokeDoesNotAllocate(t *testing.T) {
 			return
 		}
 		l.Invoke(message)
-		l.Release()
+		l.Unlock()
 	}); n != 0 {
 		t.Errorf("%v allocations a command", n)
 	}
@@ -210,7 +210,7 @@ func BenchmarkContended(b *testing.B) {
 			at := i >> 28
 			if boxes[at].TryAcquireSpin() {
 				boxes[at].Invoke(message)
-				boxes[at].Release()
+				boxes[at].Unlock()
 			} else {
 				system.Root.Send(pids[at], message)
 				posted.Add(1)

@@ -78,7 +78,7 @@ func newReference(w *World) (*reference, func()) {
 	}
 	for !h.Mailbox.TryAcquire() { // the actor's own first message
 	}
-	h.Mailbox.Release()
+	h.Mailbox.Unlock()
 	env := saga.NewEnv(s.table, directory.Even(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, ended: map[string]*process{}, moved: map[int]bool{}}

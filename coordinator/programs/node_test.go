@@ -81,7 +81,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	for _, h := range handles { // the mailbox starts with a message of its own
 		for !h.Mailbox.TryAcquire() {
 		}
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 	}
 	n.env = saga.NewEnv(table, directory.Even(shards), handles, Commands())
 	n.env.Config.Store(n.config)

@@ -61,7 +61,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	if r.remote() || !r.acquireSoon() {
 		return false
 	}
-	defer r.release()
+	defer r.unlockShards()
 	if r.journaling = writes(call); r.unready(call.Now) {
 		return false
 	}
@@ -170,7 +170,7 @@ func (r *Runner) acquire() bool {
 		for ; set != 0; set &= set - 1 {
 			i := w*64 + bits.TrailingZeros64(set)
 			if !r.env.Shards[i].Mailbox.TryAcquireSpin() {
-				r.release()
+				r.unlockShards()
 				return false
 			}
 			r.have.add(i)
@@ -179,7 +179,7 @@ func (r *Runner) acquire() bool {
 	return true
 }
 
-func (r *Runner) release() {
+func (r *Runner) unlockShards() {
 	c := &r.recording
 	r.have.each(func(i int) { // all of them before another goroutine owns one
 		e := r.env.Shards[i].Engine
@@ -193,7 +193,7 @@ func (r *Runner) release() {
 	}
 	for w, set := range r.have {
 		for ; set != 0; set &= set - 1 {
-			r.env.Shards[w*64+bits.TrailingZeros64(set)].Mailbox.Release()
+			r.env.Shards[w*64+bits.TrailingZeros64(set)].Mailbox.Unlock()
 		}
 	}
 	clear(r.have)

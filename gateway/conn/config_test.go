@@ -135,7 +135,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 			runtime.Gosched()
 		}
 		off := h.Engine.KS.ActiveExpiryOff
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 		if !off {
 			t.Errorf("shard %d still expires", h.Index)
 		}

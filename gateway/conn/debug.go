@@ -203,7 +203,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 		})
 		if h.Mailbox.TryAcquireSpin() {
 			h.Mailbox.Invoke(reload)
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		} else {
 			h.Tell(reload)
 		}

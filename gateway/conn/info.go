@@ -192,7 +192,7 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
 	for i, h := range s.Server.Env.Shards {
 		if d.Mine(i) && h.Mailbox.TryAcquireSpin() {
 			w.figures.AddEngine(h.Engine)
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		} else {
 			w.lost++
 		}

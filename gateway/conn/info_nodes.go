@@ -68,18 +68,18 @@ func figuresHere(srv *session.Server) (f admin.Figures, epoch uint64, ok bool) {
 		if !d.Mine(i) {
 			continue
 		}
-		owned := false
-		for try := 0; !owned && try < shardTries; try++ {
-			if owned = h.Mailbox.TryAcquireSpin(); !owned {
+		locked := false
+		for try := 0; !locked && try < shardTries; try++ {
+			if locked = h.Mailbox.TryAcquireSpin(); !locked {
 				runtime.Gosched()
 			}
 		}
-		if !owned {
+		if !locked {
 			return f, 0, false
 		}
 		closed := h.Engine.Closed() // it has just moved
 		f.AddEngine(h.Engine)
-		if h.Mailbox.Release(); closed {
+		if h.Mailbox.Unlock(); closed {
 			return f, 0, false
 		}
 	}

@@ -16,7 +16,7 @@ func OwnInfo(srv *session.Server) map[string]string {
 	for i, h := range srv.Env.Shards {
 		if d.Mine(i) && acquire(h) {
 			w.own.AddEngine(h.Engine)
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		}
 	}
 	w.all, w.figures = w.own, w.own

@@ -139,7 +139,7 @@ func TestNothingOvertakesWhatWasPosted(t *testing.T) {
 	h.Tell(shard.Func(func(e *engine.Engine) { e.Close(); e.Open(9) }))
 	r.command(2, 0, n.request(9, "RPUSH", key(2, 1), "b"))
 	await(t, "messages in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 3 })
-	h.Mailbox.Release()
+	h.Mailbox.Unlock()
 	for id := uint64(1); id <= 2; id++ {
 		if f := r.frame(); f.kind != kindRefused || f.id != id {
 			t.Errorf("kind %d, identity %d, %q", f.kind, f.id, f.content)
@@ -163,7 +163,7 @@ func TestPostedRequestsMeetTheFence(t *testing.T) {
 	r.command(1, 0, n.request(5, "SET", key(2, 1), "a"))
 	await(t, "a message in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 1 })
 	n.fenced.Store(true)
-	h.Mailbox.Release()
+	h.Mailbox.Unlock()
 	if f := r.frame(); f.kind != kindRefused {
 		t.Errorf("kind %d, %q", f.kind, f.content)
 	}

@@ -57,7 +57,7 @@ func TestPeerRestarts(t *testing.T) {
 			t.Error(o)
 		}
 		<-stopped
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 		await(t, "the end of the stream", func() bool { return !n.net.Reachable(2) })
 		if o := n.do(2, "GET", key(1, 1)); o.what != "not sent" {
 			t.Error(o)

@@ -70,7 +70,7 @@ func (s *serving) prefetch(in []byte) {
 		a.n++
 		in = in[n:]
 	}
-	s.release()
+	s.unlockShard()
 	a.keys.Fetch()
 }
 

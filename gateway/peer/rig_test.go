@@ -243,7 +243,7 @@ func atRest(h *shard.Handle) bool {
 	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryAcquire() {
 		return false
 	}
-	h.Mailbox.Release()
+	h.Mailbox.Unlock()
 	return true
 }
 

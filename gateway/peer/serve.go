@@ -31,7 +31,7 @@ type serving struct {
 	bursts     bursts
 	run        engine.Request
 	orders     wire.Orders
-	owned      *shard.Handle
+	locked     *shard.Handle
 	now        int64
 	fenced     bool
 	served     uint64 // requests and orders in this turn
@@ -118,7 +118,7 @@ func (s *serving) take(f *frame) error {
 		s.served++
 		return s.command(f)
 	}
-	s.release() // others may take long
+	s.unlockShard() // others may take long
 	switch f.kind {
 	case kindOrder:
 		s.served++
@@ -215,7 +215,7 @@ func (s *serving) command(f *frame) error {
 		return nil
 	}
 	h := s.net.env.Shards[index]
-	if h != s.owned && !s.acquire(h) {
+	if h != s.locked && !s.acquire(h) {
 		s.post(h, f)
 		return nil
 	}
@@ -230,7 +230,7 @@ func (s *serving) command(f *frame) error {
 	s.run.Most = s.net.env.Slices.Most
 	switch ok := h.Mailbox.Invoke(&s.run); {
 	case !ok:
-		s.release()
+		s.unlockShard()
 		w.EndLimit()
 		w.Buf = w.Buf[:body]
 		w.Error(reply.ErrInternal)
@@ -256,24 +256,24 @@ func (s *serving) refuse(f *frame, index int, generation uint64) {
 
 // acquire releases the mailbox that is owned and acquires h's.
 func (s *serving) acquire(h *shard.Handle) bool {
-	s.release()
+	s.unlockShard()
 	if !h.Mailbox.TryAcquireSpin() {
 		return false
 	}
-	s.owned = h
+	s.locked = h
 	return true
 }
 
-func (s *serving) release() {
-	if s.owned != nil {
-		s.owned.Mailbox.Release()
-		s.owned = nil
+func (s *serving) unlockShard() {
+	if s.locked != nil {
+		s.locked.Mailbox.Unlock()
+		s.locked = nil
 	}
 }
 
 // rest ends a turn.
 func (s *serving) rest() {
-	s.release()
+	s.unlockShard()
 	s.rides.alight(s.from)
 	forget(&s.request)
 	s.prefetched.end()
@@ -301,7 +301,7 @@ const keptWords = 64
 
 // post sends a request to its shard as a message that owns its memory.
 func (s *serving) post(h *shard.Handle, f *frame) {
-	s.release()
+	s.unlockShard()
 	id, content := f.id, append([]byte(nil), f.content...)
 	generation, request, _ := takeUint(content, true)
 	var own wire.Request
@@ -382,7 +382,7 @@ func (s *serving) leave(f *frame) error {
 
 // Closed implements netloop.Session.
 func (s *serving) Closed() {
-	s.release()
+	s.unlockShard()
 	s.large.Drop()
 	s.patient.Stop()
 	if s.rides.carried {

@@ -38,7 +38,7 @@ func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.E
 			return true
 		}
 	}
-	s.router.release()
+	s.router.unlockShard()
 	s.Debugger.Take(s, &LocalCall{Cmd: s.last, Args: args, Out: &s.Conn.W, DB: &s.DB})
 	return true
 }

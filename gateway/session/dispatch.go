@@ -14,7 +14,7 @@ import (
 // router sends the commands of a session to where they run.
 type router struct {
 	s       *Session
-	owned   *shard.Handle // the shard whose mailbox the session owns now, nil: none
+	locked  *shard.Handle // the shard whose mailbox the session owns now, nil: none
 	full    bool          // the node had no room when the command began
 	oom     reply.Error   // why a script that began then must not add data, "" if it may
 	fetched bool          // other nodes were asked for the scripts that the command needs
@@ -33,7 +33,7 @@ func (r *router) dispatch(info *command.Info, args [][]byte) {
 	case command.RouteRefuse:
 		r.s.Conn.W.Error(reply.Error("ERR '" + info.FullName + "' is not supported by this node"))
 	default:
-		r.release()
+		r.unlockShard()
 		if r.fetchScripts(info, args, nil) {
 			return
 		}
@@ -55,7 +55,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	in := slot.Of(args[key])
 	h := env.Shards[env.Slots.Shard(in)]
 	if primary := h.RemotePrimary(); primary != 0 {
-		r.release()
+		r.unlockShard()
 		s.inflight.forward(primary, keyCommand{info, s.DB, in, args, client})
 		return
 	}
@@ -72,7 +72,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	if d := s.inflight.dir; d != nil {
 		req.Epoch = d.Assignments[h.Index].Epoch
 	}
-	if h != r.owned && !r.own(h) {
+	if h != r.locked && !r.lockShard(h) {
 		s.inflight.postTo(h, req)
 		return
 	}
@@ -81,15 +81,15 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	case !ok:
 		r.failedIn(out, start, reply.ErrInternal)
 	case req.Refused:
-		r.release()
+		r.unlockShard()
 		s.inflight.reroute(keyCommand{info, s.DB, in, args, client})
 	case req.Waits && h.Engine.Abandoned() && info.Flags&command.ReadOnly != 0:
-		r.release()
+		r.unlockShard()
 		call := &s.w.call
 		*call = saga.Call{Cmd: env.Find(programs.LongRead), Args: args, DB: s.DB}
 		r.call(call, nil)
 	case req.Waits:
-		r.release()
+		r.unlockShard()
 		s.inflight.postTo(h, req)
 	default:
 		s.w.inline++
@@ -100,21 +100,21 @@ func (r *router) single(info *command.Info, args [][]byte) {
 }
 
 // own takes the ownership of a shard's mailbox and releases the one it had.
-func (r *router) own(h *shard.Handle) bool {
-	r.release()
+func (r *router) lockShard(h *shard.Handle) bool {
+	r.unlockShard()
 	if !h.Mailbox.TryAcquireSpin() {
 		return false
 	}
-	r.owned = h
+	r.locked = h
 	return true
 }
 
 // release releases the ownership of a mailbox, if the session has one. It must do so before a system
 // call and before a saga.
-func (r *router) release() {
-	if r.owned != nil {
-		r.owned.Mailbox.Release()
-		r.owned = nil
+func (r *router) unlockShard() {
+	if r.locked != nil {
+		r.locked.Mailbox.Unlock()
+		r.locked = nil
 	}
 }
 
@@ -237,7 +237,7 @@ func (r *router) inline(call *saga.Call) (done bool) {
 func (r *router) local(info *command.Info, args [][]byte) {
 	s, c := r.s, &r.s.w.local
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
-	r.release()
+	r.unlockShard()
 	if s.Server.unknownElsewhere(info) {
 		c.Out.Error(saga.ErrOlder)
 		return

@@ -89,7 +89,7 @@ func (tr *troupe) busy(i, index int, f func(waiting func(n int))) {
 	for !h.Mailbox.TryAcquire() {
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Release()
+	defer h.Mailbox.Unlock()
 	f(func(n int) {
 		tr.await("requests at the busy shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
 	})

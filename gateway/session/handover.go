@@ -86,7 +86,7 @@ func behind(h *shard.Handle, f func()) {
 		h.Tell(shard.Func(func(*engine.Engine) { f() }))
 		return
 	}
-	h.Mailbox.Release()
+	h.Mailbox.Unlock()
 	f()
 }
 
@@ -96,7 +96,7 @@ func (r *router) followed(info *command.Info, start int) {
 	out := s.Replies.out()
 	reply, after := slices.Clone(out.Buf[start:]), out.After
 	out.Buf = out.Buf[:start]
-	r.release()
+	r.unlockShard()
 	ticket := s.inflight.begin(info)
 	s.Replies.hold()
 	s.Server.admission.handed.after(func() {

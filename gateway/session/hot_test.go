@@ -52,7 +52,7 @@ func newClientOf(t testing.TB, coldKeys int) *client {
 		for !shard.Mailbox.TryAcquire() {
 			runtime.Gosched()
 		}
-		shard.Mailbox.Release()
+		shard.Mailbox.Unlock()
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
 	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})

@@ -81,9 +81,9 @@ func (srv *Server) Scarce(flags command.Flag) reply.Error {
 
 // full makes room if the node has more in use than maxmemory, and tells whether it has none and can make none. own is the
 // shard whose mailbox the caller owns, or nil.
-func (srv *Server) outOfMemory(own *shard.Handle) bool {
+func (srv *Server) outOfMemory(locked *shard.Handle) bool {
 	m := srv.Env.Memory
-	return m.Over() && m.MakeRoom(own, &srv.Env.Config.Load().Eviction) == shard.NoRoom
+	return m.Over() && m.MakeRoom(locked, &srv.Env.Config.Load().Eviction) == shard.NoRoom
 }
 
 // forbids returns the error for commands with these flags if not all keys of the cluster have enough copies, or the disk takes
@@ -116,7 +116,7 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 	l := s.input.settings
 	if s.router.full, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
 		r := &s.router
-		if r.full = s.Server.outOfMemory(r.owned); r.full {
+		if r.full = s.Server.outOfMemory(r.locked); r.full {
 			r.oom = errOOM
 		}
 		if s.posts.stale.some.Load() {
@@ -278,7 +278,7 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 	for _, h := range srv.Env.Shards {
 		if h.Mailbox.TryAcquire() {
 			h.Mailbox.Invoke(shard.Func(f))
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		} else {
 			h.Tell(shard.Func(f))
 		}

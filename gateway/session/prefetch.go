@@ -65,7 +65,7 @@ func (s *Session) next(in []byte) (args [][]byte, n int, err *resp.ProtocolError
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
 	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil && a.add(s.Server.Env, s.DB, args) {
 		a.read(s, in[n:])
-		s.router.release()
+		s.router.unlockShard()
 		a.keys.Fetch()
 	}
 	return args, n, err

@@ -45,7 +45,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	}
 	s.w.netIn += uint64(consumed)
 	s.w.netOut += uint64(max(0, len(s.Conn.W.Buf)-start))
-	s.router.release()
+	s.router.unlockShard()
 	s.w.prefetched.end()
 	s.input.size = 0
 	s.endTurn()

@@ -37,7 +37,7 @@ func (s *Session) panicked(p any, at spot) {
 	switch {
 	case s.Conn.Paused() || at.start != noCommand && s.Replies.next() != at.ticket,
 		at.start == noCommand && s.Replies.len() > 0:
-		s.router.release()
+		s.router.unlockShard()
 		s.Conn.Close()
 	case at.start == noCommand:
 		s.router.failedIn(&s.Conn.W, len(s.Conn.W.Buf), reply.ErrInternal)
@@ -53,7 +53,7 @@ func (s *Session) panicked(p any, at spot) {
 
 // failedIn replaces what a handler that panicked has written by an error.
 func (r *router) failedIn(out *reply.Writer, start int, why reply.Error) {
-	r.release()
+	r.unlockShard()
 	out.EndLimit()
 	out.Buf = out.Buf[:start]
 	out.Error(why)

@@ -127,7 +127,7 @@ func (r *router) redo(cmd *command.Info, args [][]byte) {
 		s.w.erred(cmd, w.Buf[start:], w.Errs-errs)
 	}
 	s.w.netOut += uint64(max(0, len(w.Buf)-start))
-	r.release()
+	r.unlockShard()
 	if !s.Conn.Paused() {
 		s.Replies.settle()
 	}

@@ -87,7 +87,7 @@ func surveyPart(h *shard.Handle, db int, pos uint64, found *surveyed) (next uint
 		time.Sleep(surveyRest)
 		return pos, 0
 	}
-	defer h.Mailbox.Release()
+	defer h.Mailbox.Unlock()
 	ks := h.Engine.KS
 	if h.Engine.Closed() || ks.Len(db) == 0 {
 		return keyspace.ScanEnd, 0

@@ -58,10 +58,10 @@ func TestMayYield(t *testing.T) {
 			}
 			c.Close()
 			tr.await("a loop whose client has gone", o.mayYield.Load)
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 			continue
 		}
-		h.Mailbox.Release()
+		h.Mailbox.Unlock()
 		tr.await("a loop whose client has its answer", o.mayYield.Load)
 		c.Close()
 	}

@@ -384,7 +384,7 @@ func (e *Engine) end(b *branch, how TaskKind) {
 		}
 		e.record()
 	}
-	e.release(b.saga)
+	e.releaseLocks(b.saga)
 	if how != TaskRetry {
 		e.ready = append(e.ready, b.serve...)
 	}

@@ -20,7 +20,7 @@ func (e *Engine) held(k *keyspace.Key) bool {
 	if e.locks.Len() == 0 {
 		return false
 	}
-	key, all := locks.Key{All: true}, e.locks.Taken(locks.Key{All: true})
+	key, all := locks.Key{All: true}, e.locks.Locked(locks.Key{All: true})
 	switch {
 	case k != nil && !all:
 		key = lockOf(k)
@@ -36,7 +36,7 @@ func (e *Engine) held(k *keyspace.Key) bool {
 
 // release releases the locks of a saga that has ended. Before another saga can change its keys, walks
 // take them as they are.
-func (e *Engine) release(saga SagaID) {
+func (e *Engine) releaseLocks(saga SagaID) {
 	if len(e.walks) > 0 {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
 			var k keyspace.Key

@@ -139,7 +139,7 @@ func (e *Engine) ServeReady() {
 	for len(e.ready) > 0 {
 		k := e.ready[0]
 		e.ready = e.ready[1:]
-		if e.locks.Taken(lockOf(&k)) { // it is ready again when that saga ends
+		if e.locks.Locked(lockOf(&k)) { // it is ready again when that saga ends
 			continue
 		}
 		if b := e.precedingSaga(&k); b != nil {
@@ -274,7 +274,7 @@ func (e *Engine) withdrawOffer(b *branch) {
 	}
 	b.reads = true
 	e.branches.writers--
-	e.release(b.saga)
+	e.releaseLocks(b.saga)
 	e.ready = append(append(e.ready, b.serve...), b.behind...)
 	b.serve, b.behind = nil, nil
 	e.ServeReady()

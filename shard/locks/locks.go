@@ -118,7 +118,7 @@ func (t *Table) OnlyShared(key Key) bool {
 }
 
 // Taken tells whether a saga has locked the key.
-func (t *Table) Taken(key Key) bool {
+func (t *Table) Locked(key Key) bool {
 	if t.whole.owner != 0 {
 		return true
 	}
@@ -194,7 +194,7 @@ func (t *Table) acquire(w Waiter) bool {
 
 // Give locks a key for owner before all who wait for it. Nobody may hold it.
 func (t *Table) Give(key Key, owner uint64) {
-	if t.Taken(key) {
+	if t.Locked(key) {
 		panic("locks: given twice: " + key.Name)
 	}
 	t.youngest = max(t.youngest, owner)

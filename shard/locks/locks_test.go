@@ -94,7 +94,7 @@ func TestAllKeys(t *testing.T) {
 	expect(t, "one is still held", granted(&l), "")
 	l.Release(2)
 	expect(t, "all are free", granted(&l), "3")
-	if !l.Taken(key("zz")) {
+	if !l.Locked(key("zz")) {
 		t.Error("the holder of all keys holds each")
 	}
 	l.Release(3)
@@ -144,7 +144,7 @@ func TestSharedKey(t *testing.T) {
 		t.Fatal("an older one was stopped by a younger one that only waits")
 	}
 	l.Wait(key("a"), command("x"))
-	if !l.Taken(key("a")) || !l.Crowded() {
+	if !l.Locked(key("a")) || !l.Crowded() {
 		t.Error("a shared key is taken")
 	}
 	expect(t, "who is in the way", fmt.Sprint(l.Holders(nil, key("a"), 5)), "[4 6]")
@@ -354,7 +354,7 @@ func TestNamesAreCopied(t *testing.T) {
 	l.Acquire(KeyOf(0, name), 2)
 	name[0] = 'b'
 	l.Release(1)
-	if w, ok := l.Next(); !ok || w.Key.Name != "a" || !l.Taken(w.Key) || l.Taken(Key{Name: "b"}) {
+	if w, ok := l.Next(); !ok || w.Key.Name != "a" || !l.Locked(w.Key) || l.Locked(Key{Name: "b"}) {
 		t.Errorf("%+v goes on: %v", w, ok)
 	}
 	if n := testing.AllocsPerRun(10, func() { l.Acquire(KeyOf(0, name), 3); l.Release(3) }); n > 0 {

@@ -54,7 +54,7 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 }
 
 // own takes the ownership of all shards, until release is called.
-func (n *Node) own() (release func()) {
+func (n *Node) lockShards() (release func()) {
 	for _, h := range n.Shards {
 		for !h.Mailbox.TryAcquire() {
 			runtime.Gosched()
@@ -62,14 +62,14 @@ func (n *Node) own() (release func()) {
 	}
 	return func() {
 		for _, h := range n.Shards {
-			h.Mailbox.Release()
+			h.Mailbox.Unlock()
 		}
 	}
 }
 
 // Work changes something, sometimes on several shards at once.
 func (n *Node) Work() {
-	defer n.own()()
+	defer n.lockShards()()
 	i := n.Rand.IntN(len(n.Shards))
 	switch n.Rand.IntN(12) {
 	case 0:
@@ -94,7 +94,7 @@ func (n *Node) Work() {
 
 // Change changes something on a shard.
 func (n *Node) Change(i int) {
-	defer n.own()()
+	defer n.lockShards()()
 	n.change(i)
 }
 
@@ -154,7 +154,7 @@ func (n *Node) end(i int, commit bool) {
 
 // Conclude ends the prepared sagas.
 func (n *Node) Conclude(commit bool) {
-	defer n.own()()
+	defer n.lockShards()()
 	for len(n.waiting) > 0 {
 		n.end(0, commit)
 	}
