@@ -38,21 +38,21 @@ func (n *Node) Follow(d *directory.Directory) bool {
 			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
-			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.Taken == d.Me().Process
+			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.PromotedFrom == d.Me().Process
 			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}
 	handed := n.handedOver(before, d) // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
 	for _, f := range d.Former {      // also of a process without shards: it may have promised something
 		if f.Member == d.Self {
-			n.takenOver(d, f.Log)
+			n.promotedState(d, f.Log)
 		}
 	}
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary == d.Self && (first || before.Assignments[i] != assigned) {
-			from := handed[assigned.Taken]
+			from := handed[assigned.PromotedFrom]
 			if !assigned.HandedOver() {
-				from = n.takenOver(d, assigned.Taken)
+				from = n.promotedState(d, assigned.PromotedFrom)
 			}
 			a := arrival{assigned, first, n.filled, from}
 			h.Tell(shard.Func(func(e *engine.Engine) { n.enter(h, e, a) }))
@@ -74,9 +74,9 @@ func elsewhere(primary directory.Number) directory.Number {
 // arrival tells how a shard comes to this node.
 type arrival struct {
 	directory.Assignment
-	first  bool     // the node had no shards before, but its disk may have this one's data
-	filled bool     // it has the data of a file, with which its node has founded the cluster
-	taken  *Remains // of the process that it is taken over from; nil: it is not
+	first    bool     // the node had no shards before, but its disk may have this one's data
+	filled   bool     // it has the data of a file, with which its node has founded the cluster
+	promoted *Remains // of the process that it is taken over from; nil: it is not
 }
 
 // enter opens a shard that this node has from now on, with the data that its disk has or a
@@ -93,7 +93,7 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 			e.AbortImport()
 		}
 		if a.HandedOver() {
-			kept := a.taken.Take(h.Index)
+			kept := a.promoted.Take(h.Index)
 			kept.drop()
 		}
 		return
@@ -106,9 +106,9 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 		e.Close() // it was here before, and has missed what happened since
 	}
 	kept, from := n.takeKept(h.Index), changelog.Kept
-	if a.taken != nil {
+	if a.promoted != nil {
 		kept.drop() // which is out of date
-		kept, from = a.taken.Take(h.Index), changelog.Taken
+		kept, from = a.promoted.Take(h.Index), changelog.Promoted
 	}
 	defer kept.Past.Came(h.Index)
 	if kept.Data != nil && !a.IsIn(kept.Kept) {

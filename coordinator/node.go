@@ -29,7 +29,7 @@ type Node struct {
 	o        Options
 	handlers []engine.Handler
 	coldKeys int64
-	taken    map[directory.Process]*Remains // of processes of other nodes, by Follow
+	promoted map[directory.Process]*Remains // of processes of other nodes, by Follow
 	filled   bool                           // the shards have data of a file, and no directory of a cluster was followed yet
 }
 
@@ -56,7 +56,7 @@ type Options struct {
 	Kept     func(shard int) Kept // see there, nil: there is no disk
 	// TakeOver returns what this node's copy of another node's log has, whose process has ended, and brings back the participants
 	// of its sagas. It is called once for a process; nil: there are no copies.
-	TakeOver func(directory.Process) *Remains
+	Promote func(directory.Process) *Remains
 	// HandedOver returns copies of these shards, which a process of another node has handed over to this one, and whose log
 	// this one has a copy of; nil: there are no copies.
 	HandedOver func(of directory.Process, shards []int) map[int]replay.Shard

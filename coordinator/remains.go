@@ -44,15 +44,15 @@ func (r *Remains) Take(shard int) Kept {
 func (r *Remains) Revive(n *Coordinators) { r.past.Revive(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
-func (n *Node) takenOver(d *directory.Directory, of directory.Process) *Remains {
-	if r, known := n.taken[of]; known || of == 0 || n.o.TakeOver == nil {
+func (n *Node) promotedState(d *directory.Directory, of directory.Process) *Remains {
+	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
-	r := n.o.TakeOver(of) // nil, if an earlier process of this node has taken it over
-	if n.taken == nil {
-		n.taken = map[directory.Process]*Remains{}
+	r := n.o.Promote(of) // nil, if an earlier process of this node has taken it over
+	if n.promoted == nil {
+		n.promoted = map[directory.Process]*Remains{}
 	}
-	n.taken[of] = r
+	n.promoted[of] = r
 	if r != nil {
 		r.Keep(d, of)
 	}
@@ -62,7 +62,7 @@ func (n *Node) takenOver(d *directory.Directory, of directory.Process) *Remains 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
 func (r *Remains) Keep(d *directory.Directory, of directory.Process) {
 	for i, a := range d.Assignments {
-		if a.Primary != d.Self || a.Taken != of {
+		if a.Primary != d.Self || a.PromotedFrom != of {
 			kept := r.Take(i)
 			kept.drop()
 		}
@@ -74,7 +74,7 @@ func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]
 	shards := map[directory.Process][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
-			shards[a.Taken] = append(shards[a.Taken], i)
+			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}
 	if n.o.HandedOver == nil {

@@ -33,7 +33,7 @@ func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
 		return nil
 	}
 	stale := slices.ContainsFunc(g.Node.Env.Where.Load().Assignments, func(a directory.Assignment) bool {
-		return a.Taken == of && a.FromStaleReplica()
+		return a.PromotedFrom == of && a.FromStaleReplica()
 	})
 	if stale {
 		// The other participants have decided these transactions without this replica, and may have forgotten them.

@@ -90,15 +90,15 @@ func (p *power) follow(before, d *directory.Directory) {
 	if p.s == nil {
 		return
 	}
-	var taken []*shard.Handle
+	var promoted []*shard.Handle
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.Taken != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
-			taken = append(taken, p.g.Node.Env.Shards[i])
+		if a.Primary == d.Self && a.PromotedFrom != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+			promoted = append(promoted, p.g.Node.Env.Shards[i])
 		}
 	}
-	if len(taken) > 0 {
+	if len(promoted) > 0 {
 		p.securing.Add(1)
-		p.s.done.Go(func() { p.secure(taken) })
+		p.s.done.Go(func() { p.secure(promoted) })
 	}
 	p.layout.Store(d.Layout())
 }
@@ -107,14 +107,14 @@ func (p *power) follow(before, d *directory.Directory) {
 const secureAgain = 10 * time.Second
 
 // secure makes checkpoints of shards that have been told to open.
-func (p *power) secure(taken []*shard.Handle) {
+func (p *power) secure(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
-	opened.Add(len(taken))
-	for _, h := range taken {
+	opened.Add(len(promoted))
+	for _, h := range promoted {
 		h.Tell(shard.Func(func(*engine.Engine) { opened.Done() }))
 	}
 	for opened.Wait(); p.s.ctx.Err() == nil; {
-		err := persist.Secure(p.s.ctx, p.s.store, taken, p.g.CommandCounter())
+		err := persist.Secure(p.s.ctx, p.s.store, promoted, p.g.CommandCounter())
 		if err == nil {
 			p.securing.Add(-1)
 			return

@@ -19,7 +19,7 @@ const (
 	// restPatience is how long a node that is to rest waits for a partner that has copies of all of its shards.
 	restPatience = 10 * time.Second
 	// heirPatience is how long it waits before that to take over from a node that has failed, whose keys would else wait for one of the two.
-	heirPatience = 5 * time.Second
+	pendingFailoverTimeout = 5 * time.Second
 	// lendAgain is after what time shards are offered again that a saga has held.
 	lendAgain = 20 * time.Millisecond
 )
@@ -52,7 +52,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 			return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
 		}
 		err := errors.New("other nodes are to have shards back first")
-		if p.FailoverPending() && time.Since(began) < heirPatience {
+		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
 			patience.Reset(restPatience)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {

@@ -36,9 +36,9 @@ func listSetAside(dir string, d *directory.Directory) (all []setAside) {
 			continue
 		}
 		since := created.UnixMilli()
-		failover := func(t directory.Takeover) bool { return t.From == d.Self && t.At >= since }
+		failover := func(t directory.Failover) bool { return t.From == d.Self && t.At >= since }
 		loss := func(a directory.Assignment) bool { return a.LostAt >= since }
-		redundant := slices.ContainsFunc(d.Takeovers, failover) && !slices.ContainsFunc(d.Assignments, loss)
+		redundant := slices.ContainsFunc(d.Failovers, failover) && !slices.ContainsFunc(d.Assignments, loss)
 		all = append(all, setAside{path, created, redundant})
 	}
 	slices.SortFunc(all, func(a, b setAside) int {

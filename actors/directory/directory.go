@@ -157,7 +157,7 @@ type Assignment struct {
 	StaleEpoch uint64
 	// Taken is the process whose log the owner's process has a copy of, which has the shard's data; 0: it has the data in
 	// another way. Since and Brought are then those of the process that was taken over.
-	Taken Process
+	PromotedFrom Process
 	// Bare tells that copies of the owner's log may lack the shard's data. It is true after the owner has taken it over,
 	// until they were given it.
 	Bare bool
@@ -171,7 +171,7 @@ type Assignment struct {
 
 // HandedOver tells whether the owner has the shard from another one that has stopped to serve it, and whose log it had a copy
 // of. Taken is that one's process then, which may run.
-func (a *Assignment) HandedOver() bool { return a.Taken != 0 && a.Since == a.Epoch }
+func (a *Assignment) HandedOver() bool { return a.PromotedFrom != 0 && a.Since == a.Epoch }
 
 // FromStaleReplica reports whether the primary was a stale replica until this epoch. Such a replica may lack the
 // shard entirely.
@@ -222,7 +222,7 @@ type Directory struct {
 	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
 	ClusterVersion uint32
 	// Takeovers are the last ones, the latest last.
-	Takeovers []Takeover
+	Failovers []Failover
 	// Losses are the losses of data that no operator has acknowledged, oldest first.
 	Losses []Loss
 	// Leader is the member that leads the catalog's group, 0: not known.
@@ -232,7 +232,7 @@ type Directory struct {
 }
 
 // Takeover tells that a member has taken over the shards of another one.
-type Takeover struct {
+type Failover struct {
 	From, To Number
 	At       int64 // Unix milliseconds
 	Silent   int64 // for how many milliseconds nothing had been heard of From, 0: not known

@@ -130,7 +130,7 @@ func (a *arbiter) heartbeat(p *process, seq uint64) {
 // join takes a node back whose process was started again: its shards are empty, but for what its disk has.
 func (a *arbiter) join(m *directory.Member, p *process) {
 	if a.w.o.Replicated && m.Incarnation != 0 {
-		a.takeOver(m) // whose last process has ended
+		a.failOver(m) // whose last process has ended
 	}
 	a.w.trace("node %d joins again", p.number)
 	if m.Disk != 0 {
@@ -147,7 +147,7 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 		}
 		if assigned.Primary == p.number {
 			if assigned.Epoch++; !p.has(i, assigned) {
-				assigned.Since, assigned.Brought, assigned.LostAt, assigned.Taken = assigned.Epoch, 0, a.w.now, 0
+				assigned.Since, assigned.Brought, assigned.LostAt, assigned.PromotedFrom = assigned.Epoch, 0, a.w.now, 0
 			}
 		}
 	}
@@ -169,7 +169,7 @@ func (a *arbiter) tick() {
 			a.changed()
 		}
 		if a.w.o.Replicated && m.State == directory.Down && m.Incarnation != 0 {
-			a.takeOver(m)
+			a.failOver(m)
 		}
 	}
 	if a.w.o.Replicated {
@@ -237,7 +237,7 @@ func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
 		a.w.Stats.Moved++
 		assigned.Primary = assigned.To
 		assigned.Epoch++
-		assigned.Since, assigned.Brought, assigned.Taken = assigned.Epoch, move, 0
+		assigned.Since, assigned.Brought, assigned.PromotedFrom = assigned.Epoch, move, 0
 	}
 	assigned.To, assigned.MoveID = 0, 0
 	a.changed()

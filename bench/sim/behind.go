@@ -18,7 +18,7 @@ const (
 	// stuckOneIn is how seldom it carries out nothing at all while it is slow, as with one very large frame.
 	stuckOneIn = 3
 	// heldUp is how often a partner is so when its owner crashes or hands shards over: for up to heirMost and giftMost milliseconds.
-	heldUp, heirMost, giftMost = 0.5, 4500, 500
+	heldUp, maxFailoverStall, giftMost = 0.5, 4500, 500
 )
 
 // strain is what a node lacks for its copies.
@@ -140,8 +140,8 @@ func (r *replica) awaitApplied(count *int) {
 		r.wanted = p.w.now
 	}
 	for r.busy() && !p.dead {
-		p.after(fastMost, func() { p.heir.resume() })
-		p.heir.yield(struct{}{})
+		p.after(fastMost, func() { p.promotion.resume() })
+		p.promotion.yield(struct{}{})
 	}
 }
 
@@ -150,12 +150,12 @@ type estate struct{ *replica }
 
 // With implements takeover.Copy.
 func (e estate) With(f func(takeover.Log)) {
-	e.replica.awaitApplied(&e.at.w.Stats.LateHeirs)
+	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
 	e.replica.With(f)
 }
 
 // End implements takeover.Copy.
 func (e estate) End() (*replay.State, error) {
-	e.replica.awaitApplied(&e.at.w.Stats.LateHeirs)
+	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
 	return e.replica.End()
 }

@@ -142,7 +142,7 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 	case e.GetJoin() != nil:
 		w.checkSuccession(&before, r.Number)
 	case e.GetTakeOver() != nil:
-		s.Takeovers++
+		s.Failovers++
 		w.checkFailover(&before, e)
 	}
 	for i, a := range w.arbiter.d.Assignments {

@@ -19,14 +19,14 @@ import (
 
 // copied is what a process has to do with copies.
 type replicationState struct {
-	image    *disk.Memory // its log as its partner has it, nil: the process writes that still
-	deposed  bool         // another node has taken it over, so that nothing of it counts any more
-	taken    map[directory.Process]*coordinator.Remains
-	partners []*replicaSender      // in a whole world, as are these:
-	replicas map[*process]*replica // of the logs of others
-	cut      *uint64               // where its log ends for good, nil: nobody has taken that over
-	late     []lateCommit
-	heir     heir
+	image     *disk.Memory // its log as its partner has it, nil: the process writes that still
+	deposed   bool         // another node has taken it over, so that nothing of it counts any more
+	promoted  map[directory.Process]*coordinator.Remains
+	partners  []*replicaSender      // in a whole world, as are these:
+	replicas  map[*process]*replica // of the logs of others
+	cut       *uint64               // where its log ends for good, nil: nobody has taken that over
+	late      []lateCommit
+	promotion promotion
 	lending
 	handed map[int]*disk.Memory // by shard: the log of who has handed it over
 }
@@ -65,12 +65,12 @@ func (a *arbiter) assignReplicas() {
 }
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
-func (a *arbiter) takeOver(m *directory.Member) {
+func (a *arbiter) failOver(m *directory.Member) {
 	heir, was := a.d.Member(m.InSync[0].Member), a.run[m.Process]
 	if heir == nil || heir.State != directory.Up || heir.Process != m.InSync[0].Process || was == nil {
 		return
 	}
-	a.w.Stats.Takeovers++
+	a.w.Stats.Failovers++
 	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.Process, m.Number)
 	was.supersede()
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
@@ -80,7 +80,7 @@ func (a *arbiter) takeOver(m *directory.Member) {
 			s.To, s.MoveID = 0, 0
 		}
 		if s.Primary == m.Number {
-			s.Primary, s.Taken = heir.Number, m.Process
+			s.Primary, s.PromotedFrom = heir.Number, m.Process
 			s.Epoch++
 		}
 	}
@@ -112,7 +112,7 @@ func (p *process) readLog(image *disk.Memory) *replay.State {
 // adopt makes a copy the shard's data. This node's partner has it at once.
 func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
 	if s.p.w.o.Whole { // or is filled
-		s.engine.Adopt(data, changelog.Taken, s.p.clock())
+		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
 		s.p.drive.secure(s.index)
 		return
 	}
@@ -122,7 +122,7 @@ func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspac
 
 // remains returns what this process has of another one that it has taken over.
 func (p *process) recoveredState(of directory.Process) *coordinator.Remains {
-	if r := p.taken[of]; r != nil {
+	if r := p.promoted[of]; r != nil {
 		return r
 	}
 	var found *replay.State
@@ -143,22 +143,22 @@ func (p *process) recoveredState(of directory.Process) *coordinator.Remains {
 		p.w.fail("node %d, process %d: %v", p.number, of, err)
 		return nil
 	}
-	if p.taken == nil {
-		p.taken = map[directory.Process]*coordinator.Remains{}
+	if p.promoted == nil {
+		p.promoted = map[directory.Process]*coordinator.Remains{}
 	}
-	p.taken[of] = r
+	p.promoted[of] = r
 	r.Revive(p.sagas)
 	r.Keep(p.env.Where.Load(), of)
 	return r
 }
 
 // takeOver opens a shard with what a process of another node had; false: that had nothing.
-func (s *shardNode) takeOver(assigned *directory.Assignment) bool {
+func (s *shardNode) openPromoted(assigned *directory.Assignment) bool {
 	p := s.p
-	kept := p.recoveredState(assigned.Taken).Take(s.index)
+	kept := p.recoveredState(assigned.PromotedFrom).Take(s.index)
 	defer kept.Past.Came(s.index)
 	if kept.Data == nil || !assigned.IsIn(kept.Kept) {
-		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.Taken, kept.Kept)
+		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, kept.Kept)
 		return false
 	}
 	s.adopt(assigned, kept.Data)

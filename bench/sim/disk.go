@@ -191,8 +191,8 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	if assigned.HandedOver() {
 		return s.takeHanded(assigned)
 	}
-	if assigned.Taken != 0 {
-		return s.takeOver(assigned)
+	if assigned.PromotedFrom != 0 {
+		return s.openPromoted(assigned)
 	}
 	kept, ok := p.kept[s.index]
 	if !ok {

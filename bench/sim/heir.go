@@ -18,7 +18,7 @@ import (
 const shareFor = 1000
 
 // heir is a process while it takes over from others.
-type heir struct {
+type promotion struct {
 	yield  func(struct{}) bool // waits; false: the process has ended
 	resume func()              // nil: the process takes nothing over just now
 	stop   func()
@@ -27,7 +27,7 @@ type heir struct {
 
 // takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
 func (p *process) promoteAll(before, d *directory.Directory, then func()) {
-	h := &p.heir
+	h := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		if h.yield = yield; p.w.o.Whole {
 			p.applySwitchovers(before, d)
@@ -43,7 +43,7 @@ func (p *process) promoteAll(before, d *directory.Directory, then func()) {
 			return
 		}
 		later := h.later
-		*h = heir{}
+		*h = promotion{}
 		then()
 		p.freeReplicas()
 		for _, d := range later {
@@ -213,7 +213,7 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 	over := func() {
 		if waits {
 			waits = false
-			p.heir.resume()
+			p.promotion.resume()
 		}
 	}
 	late := false
@@ -248,7 +248,7 @@ func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok
 		over()
 	})
 	w.onShareRequest(p)
-	if !p.heir.yield(struct{}{}) {
+	if !p.promotion.yield(struct{}{}) {
 		return takeover.Share{}, false
 	}
 	return answer, ok

@@ -66,7 +66,7 @@ func (p *process) tickGracefulRestart() {
 	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
 	own, over := lentBy(d, 0), w.now-p.restsSince > restPatience
 	switch {
-	case p.heir.resume != nil:
+	case p.promotion.resume != nil:
 	case p.gift != nil:
 		p.gift.tick(p)
 	case p.restsSince == 0:
@@ -227,7 +227,7 @@ func (p *process) applySwitchovers(before, d *directory.Directory) {
 	for i, a := range d.Assignments {
 		switch {
 		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
-		case a.Taken == d.Me().Process && before.Mine(i):
+		case a.PromotedFrom == d.Me().Process && before.Mine(i):
 			s := p.shard(i)
 			s.engine.Close()
 			if ks := s.engine.DetachKeyspace(); ks != nil {
@@ -236,7 +236,7 @@ func (p *process) applySwitchovers(before, d *directory.Directory) {
 			s.engine.EndExport(false)
 			s.heed()
 		case a.Primary == p.number:
-			r := p.replicas[p.w.arbiter.run[a.Taken]]
+			r := p.replicas[p.w.arbiter.run[a.PromotedFrom]]
 			if r.busy() {
 				if r.awaitApplied(&p.w.Stats.LateGifts); p.dead {
 					return
@@ -290,7 +290,7 @@ func (l *lending) free() {
 func awaits(p, from *process) bool {
 	known := p.env.Where.Load().Assignments
 	for i, a := range p.w.arbiter.d.Assignments {
-		if a.HandedOver() && a.Primary == p.number && p.w.arbiter.run[a.Taken] == from && (known[i].Epoch < a.Epoch || p.heir.resume != nil) {
+		if a.HandedOver() && a.Primary == p.number && p.w.arbiter.run[a.PromotedFrom] == from && (known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
 			return true
 		}
 	}

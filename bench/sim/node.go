@@ -121,7 +121,7 @@ func (n *node) crash(ms int64) {
 	}
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
-	p.stallReplicas(heirMost)
+	p.stallReplicas(maxFailoverStall)
 	end := p.drive.crash(p.written)
 	switch o := &n.w.o; {
 	case p.cut != nil:
@@ -162,8 +162,8 @@ func (n *node) crashOf(p *process) {
 }
 
 func (p *process) close() {
-	if p.dead = true; p.heir.stop != nil {
-		p.heir.stop()
+	if p.dead = true; p.promotion.stop != nil {
+		p.promotion.stop()
 	}
 	p.storage.close()
 	for _, s := range p.shards {
@@ -266,8 +266,8 @@ func (p *process) beat() uint64 {
 
 // follow takes a newer directory, as coordinator.Node does.
 func (p *process) follow(d *directory.Directory) {
-	if p.heir.resume != nil {
-		p.heir.later = append(p.heir.later, d)
+	if p.promotion.resume != nil {
+		p.promotion.later = append(p.promotion.later, d)
 		return
 	}
 	before := p.env.Where.Load()

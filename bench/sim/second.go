@@ -20,18 +20,18 @@ const (
 const (
 	anyLater = iota
 	leaderLater
-	heirLater
-	heirSoon    // after the catalog has made it that
-	heirSharing // while it asks a holder
+	promotedLater
+	promotedSoon    // after the catalog has made it that
+	promotedSharing // while it asks a holder
 	targets
 )
 
 // double is a failure that another one is to follow.
 type double struct {
-	first  *process
-	heir   *process // nil: there is none yet
-	target int
-	harm   int // what harmed returned at the first failure
+	first    *process
+	promoted *process // nil: there is none yet
+	target   int
+	harm     int // what harmed returned at the first failure
 }
 
 // harmed counts the faults of links.
@@ -47,7 +47,7 @@ func (w *World) startDoubleFailure() {
 	c.double = d
 	n.crashOrPause(true)
 	ms := int64(secondMost)
-	if d.target <= heirLater {
+	if d.target <= promotedLater {
 		ms = w.rng.Int64N(secondMost)
 	}
 	w.after(ms, d.strike)
@@ -66,7 +66,7 @@ func (n *node) crashOrPause(mayCrash bool) {
 // named tells that the catalog has made a process the heir of another one.
 func (w *World) onPromotion(was, heir *process) {
 	if d := w.arbiter.real.double; d != nil && d.first == was {
-		if d.heir = heir; d.target == heirSoon {
+		if d.promoted = heir; d.target == promotedSoon {
 			w.after(w.rng.Int64N(soonMost), d.strike)
 		}
 	}
@@ -74,7 +74,7 @@ func (w *World) onPromotion(was, heir *process) {
 
 // sharing tells that an heir asks a holder.
 func (w *World) onShareRequest(heir *process) {
-	if d := w.arbiter.real.double; d != nil && d.heir == heir && d.target == heirSharing {
+	if d := w.arbiter.real.double; d != nil && d.promoted == heir && d.target == promotedSharing {
 		w.after(w.rng.Int64N(4*fastMost), d.strike)
 	}
 }
@@ -92,16 +92,16 @@ func (d *double) strike() {
 	case d.target == leaderLater:
 		p = c.leader.p
 	case d.target == anyLater:
-	case d.heir != nil:
-		p = d.heir
+	case d.promoted != nil:
+		p = d.promoted
 	default: // the one that most likely will be
 		p = w.nodes[int(d.first.number)%w.o.Nodes+1].p
 	}
 	if w.calm || p == nil || p.dead || p == d.first {
 		return
 	}
-	if w.Stats.Seconds++; p == d.heir {
-		w.Stats.Heirs++
+	if w.Stats.Seconds++; p == d.promoted {
+		w.Stats.PromotedFailures++
 	}
 	if p == c.leader.p {
 		w.Stats.Leaders++

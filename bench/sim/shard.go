@@ -32,7 +32,7 @@ func (s *shardNode) enter(assigned *directory.Assignment) {
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return
 	}
-	if assigned.Taken != 0 {
+	if assigned.PromotedFrom != 0 {
 		s.leave() // it may have been here before, and have missed the directories since
 	}
 	if s.revive(assigned) {

@@ -183,7 +183,7 @@ type Pressure struct{ ClientsStopped, StreamsStopped, ForOutput, ForHeld, ForUns
 type Membership struct {
 	// Links to partners that have broken. Second failures, and those of heirs and of the catalog's leaders. Copies that got the end of a log from another
 	// one. Logs that a holder has taken over within its copy of their heir, and by themselves, as the heir had not shared them.
-	Broken, Seconds, Heirs, Leaders, Extended, Held, Unshared int
+	Broken, Seconds, PromotedFailures, Leaders, Extended, Held, Unshared int
 	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
 	// lived when the catalog put another one in their place.
 	Twins, Outlasted, Outlived int
@@ -196,7 +196,7 @@ type Membership struct {
 
 // Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
 // The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
-type Lags struct{ Queued, Choked, Outrun, LateAnswers, LateHeirs, LateHolders, LateGifts int }
+type Lags struct{ Queued, Choked, Outrun, LateAnswers, LatePromotions, LateHolders, LateGifts int }
 
 // Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
 // begun for lack of room, and those that were given up for that.
@@ -212,7 +212,7 @@ type Changes struct {
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
 // that nobody has heard of. Takeovers are those of a process by its partner. Lent and Returned are shards of planned stops.
 type Disks struct {
-	Revived, Forgotten, Takeovers, Lent, Returned int
+	Revived, Forgotten, Failovers, Lent, Returned int
 	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
 	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
 	Elections, Fills, Compared, Added, Removed, Blackouts, Rewinds int

@@ -41,7 +41,7 @@ func (p *page) show(w io.Writer, st *session.ClusterStatus, now time.Time) error
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	p.nodes(t, st, now)
 	showMoves(t, st)
-	showTakeovers(t, st, now)
+	showFailovers(t, st, now)
 	if p.shards {
 		showCatalog(t, st)
 		showShards(t, st, now)
@@ -124,9 +124,9 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 // recently is how long a takeover is shown.
 const recently = 24 * time.Hour
 
-func showTakeovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
+func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	lines := 0
-	for _, t := range st.Takeovers {
+	for _, t := range st.Failovers {
 		if now.Sub(time.UnixMilli(t.At)) > recently {
 			continue
 		}

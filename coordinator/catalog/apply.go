@@ -91,7 +91,7 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Covered:
 		return s.covered(c.Covered)
 	case *troupev1.CatalogEntry_TakeOver:
-		return s.takeOver(c.TakeOver)
+		return s.applyFailover(c.TakeOver)
 	case *troupev1.CatalogEntry_Raise:
 		return s.raise(c.Raise)
 	case *troupev1.CatalogEntry_Rest:

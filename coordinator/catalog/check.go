@@ -92,8 +92,8 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: its owner %d is a witness", i, p.Primary)
 		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
-		case p.Taken != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.Taken }) != nil:
-			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.Taken)
+		case p.PromotedFrom != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.PromotedFrom }) != nil:
+			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.PromotedFrom)
 		case p.Lender == p.Primary || p.Lender != 0 && s.ByNumber(p.Lender) == nil:
 			return fmt.Errorf("shard %d: %d has lent it", i, p.Lender)
 		case p.Since > p.Epoch || p.Brought > s.applied:

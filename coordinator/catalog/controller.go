@@ -153,7 +153,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 		actions = append(actions, a)
 	}
 	actions = append(actions, c.farewells(s, v)...)
-	actions = append(actions, takeOvers(s, v)...)
+	actions = append(actions, failoverActions(s, v)...)
 	actions = append(actions, c.rests(s, v)...)
 	actions = append(actions, raises(s, v)...)
 	actions = append(actions, c.aborts(s, v)...)

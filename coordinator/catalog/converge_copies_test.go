@@ -102,11 +102,11 @@ func (w *clusterWorld) arrive(p *process, of directory.Process, move uint64, dat
 func (w *clusterWorld) share(before []directory.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
-		heir := w.s.ByNumber(now.Primary)
-		for _, c := range heir.InSync {
+		promoted := w.s.ByNumber(now.Primary)
+		for _, c := range promoted.InSync {
 			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.Process) {
-				(&partner{to: to}).standby(heir.Process).data[i] = to.partners.standby[now.Taken].get(i, &was)
-				if p := w.of(heir.Number); p != nil && p.theirs[c] != nil {
+				(&partner{to: to}).standby(promoted.Process).data[i] = to.partners.standby[now.PromotedFrom].get(i, &was)
+				if p := w.of(promoted.Number); p != nil && p.theirs[c] != nil {
 					p.theirs[c].has[i] = now.Epoch
 				}
 			}
@@ -235,11 +235,11 @@ func (w *clusterWorld) survivors() (all []bool) {
 	survives := map[directory.Number]bool{}
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]
-		heir, _ := w.s.Heir(m, func(m *Member) bool {
+		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {
 			p := w.of(m.Number)
 			return p != nil && w.now >= p.asleep && w.now-p.heard <= heirWithin
 		})
-		survives[m.Number] = heir != nil
+		survives[m.Number] = promoted != nil
 	}
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)

@@ -70,10 +70,10 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				data = k.data
 				w.kept++
 			} else if now.HandedOver() {
-				data = p.partners.standby[now.Taken].get(i, &now)
+				data = p.partners.standby[now.PromotedFrom].get(i, &now)
 				w.handed++
-			} else if now.Taken != 0 && now.Since < now.Epoch {
-				data = p.partners.standby[now.Taken].get(i, &now)
+			} else if now.PromotedFrom != 0 && now.Since < now.Epoch {
+				data = p.partners.standby[now.PromotedFrom].get(i, &now)
 				w.taken++
 			} else if now.Brought != 0 && now.Since == now.Epoch {
 				data = p.brought[now.Brought]
@@ -155,7 +155,7 @@ func (w *clusterWorld) checkLoss(before []directory.Assignment, safe []bool, e *
 		if safe[i] {
 			w.t.Fatalf("seed %d: %v loses shard %d, of which there is a copy: %+v, then %+v", w.seed, e, i, was, now)
 		}
-		if join.GetDisk() != 0 && w.written[i] > 0 && was.Taken == 0 { // else its process may have ended before the disk had it
+		if join.GetDisk() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 { // else its process may have ended before the disk had it
 			w.t.Fatalf("%v loses the data of shard %d, which is on a disk: %+v, then %+v", e, i, was, now)
 		}
 		w.written[i] = 0

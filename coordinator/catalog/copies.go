@@ -50,10 +50,10 @@ func NewCovered(m *Member, shards []directory.Kept) *Entry {
 
 // NewTakeOver gives the shards of m's process, and all that it has promised, to heir, which must have a copy of its log that
 // is in sync. ended: that process has ended for certain, else m must be down. In either case the process is over for good.
-func NewTakeOver(m, heir *Member, ended bool, keys []Keys, at int64) *Entry {
+func NewFailover(m, promoted *Member, ended bool, keys []Keys, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_TakeOver{TakeOver: &troupev1.CatalogTakeOver{
-		Dead: m.process().encode(), Heir: heir.process().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
-		Stale: m.HasStaleReplica(&heir.Member),
+		Dead: m.process().encode(), Heir: promoted.process().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
+		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
 }
 
@@ -70,7 +70,7 @@ func (s *State) ReplicationFactor() int {
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
 // there is none for which fit is true, which may be nil. whole tells that nothing would be lost. Such members come first, then those
 // that do not leave, then those whose own copies have m's log too, then the next in the ring.
-func (s *State) Heir(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
+func (s *State) PromotionCandidate(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
 	var best []int
 	for _, c := range m.InSync {
 		by := s.ByNumber(c.Member)
@@ -195,26 +195,26 @@ func (s *State) covered(e *troupev1.CatalogCovered) Result {
 }
 
 // takeOver gives what a process had to another one that has a copy of its log.
-func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
+func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	dead, refused := s.is(e.GetDead())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	heir, refused := s.is(e.GetHeir())
+	promoted, refused := s.is(e.GetHeir())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !dead.HasInSyncReplica(&heir.Member) && dead.StoredAt != heir.Number
+	stale := !dead.HasInSyncReplica(&promoted.Member) && dead.StoredAt != promoted.Number
 	switch {
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case heir.State == directory.Down || s.mayHaveStopped(heir) || stale && !(e.GetStale() && dead.HasStaleReplica(&heir.Member)):
+	case promoted.State == directory.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && dead.HasStaleReplica(&promoted.Member)):
 		return refuse(UnfitTarget)
 	}
 	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: dead.Name}
 	s.count(dead.Number, e.GetKeys())
 	if owned := s.Owned(dead.Number); owned > 0 {
-		s.tookOver(directory.Takeover{From: dead.Number, To: heir.Number, At: e.GetAt(), Silent: e.GetSilent(), Shards: owned})
+		s.tookOver(directory.Failover{From: dead.Number, To: promoted.Number, At: e.GetAt(), Silent: e.GetSilent(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -224,16 +224,16 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		if p.Primary != dead.Number {
 			continue
 		}
-		if p.Primary = heir.Number; p.Lender == heir.Number {
+		if p.Primary = promoted.Number; p.Lender == promoted.Number {
 			p.Lender = 0
 		}
 		p.Epoch++
-		switch p.Taken = dead.Process; {
+		switch p.PromotedFrom = dead.Process; {
 		case stale:
 			p.Holders, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
-		case p.In(heir.Process):
-			p.Holders = s.survivingReplicas(p, dead, heir)
+		case p.In(promoted.Process):
+			p.Holders = s.survivingReplicas(p, dead, promoted)
 		default:
 			p.empty(&loss)
 		}
@@ -244,7 +244,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 		// A stale replica must not answer for the primary's transactions, because it would deny votes that it has missed.
 		s.dropFormer(dead.Number)
 	} else {
-		s.inherit(dead, heir.Number)
+		s.inherit(dead, promoted.Number)
 	}
 	s.end(dead)
 	dead.Process, dead.Incarnation = s.nextProcess(), 0
@@ -255,7 +255,7 @@ func (s *State) takeOver(e *troupev1.CatalogTakeOver) Result {
 // heirFirst returns the member that has to take over from m's last process before the next one joins by e;
 // nil: there is none for which fit is true, or shards would be lost with that which the disk has.
 func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
-	heir, whole := s.Heir(m, fit)
+	heir, whole := s.PromotionCandidate(m, fit)
 	if heir == nil || whole {
 		return heir
 	}
@@ -277,15 +277,15 @@ func (s *State) Before(e *Entry, v View) *Entry {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
-	heir := s.heirFirst(m, join, v.fit(s, m))
+	promoted := s.heirFirst(m, join, v.fit(s, m))
 	if forget != nil {
-		heir = s.lastResortCandidate(m, v.fresh)
-	} else if heir == nil {
-		heir = s.staleHeirFirst(m, join, v.fresh)
+		promoted = s.lastResortCandidate(m, v.fresh)
+	} else if promoted == nil {
+		promoted = s.staleHeirFirst(m, join, v.fresh)
 	}
 	switch {
-	case heir != nil:
-		return v.takeOver(s, m, heir, ended)
+	case promoted != nil:
+		return v.failoverEntry(s, m, promoted, ended)
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
 	case ended && m.State != directory.Down && cmp.Or(s.heirFirst(m, join, nil), s.staleHeirFirst(m, join, nil)) != nil:

@@ -37,16 +37,16 @@ func (v *View) fit(s *State, m *Member) func(*Member) bool {
 
 // stayingHeir is State.Heir, but passes over members that end if another one has all shards.
 func (s *State) stableCandidate(m *Member, fit func(*Member) bool) *Member {
-	heir, whole := s.Heir(m, func(by *Member) bool { return !s.mayHaveStopped(by) && (fit == nil || fit(by)) })
+	heir, whole := s.PromotionCandidate(m, func(by *Member) bool { return !s.mayHaveStopped(by) && (fit == nil || fit(by)) })
 	if !whole {
-		heir, _ = s.Heir(m, fit)
+		heir, _ = s.PromotionCandidate(m, fit)
 	}
 	return heir
 }
 
 // takeOver returns the entry that lets heir take over from m.
-func (v *View) takeOver(s *State, m, heir *Member, ended bool) *Entry {
-	e := NewTakeOver(m, heir, ended, v.Loads.Keys(s, m.Number), v.At)
+func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
+	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
 	if ago := v.sign(m).Ago; ago < math.MaxInt64 {
 		e.GetTakeOver().Silent = ago
 	}
@@ -55,14 +55,14 @@ func (v *View) takeOver(s *State, m, heir *Member, ended bool) *Entry {
 
 // takeOvers gives what members that are down had to those that have copies of it. If a shard's data is at the member only,
 // it is waited for, as it may be back: see NewForget.
-func takeOvers(s *State, v View) (actions []Action) {
+func failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
 		if m.State != directory.Down || m.Incarnation == 0 {
 			continue
 		}
-		if heir, whole := s.Heir(m, v.fit(s, m)); heir != nil && whole {
-			actions = append(actions, Propose{v.takeOver(s, m, heir, false), fmt.Sprintf("%d takes over from %d, process %d", heir.Number, m.Number, m.Process)})
+		if promoted, whole := s.PromotionCandidate(m, v.fit(s, m)); promoted != nil && whole {
+			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("%d takes over from %d, process %d", promoted.Number, m.Number, m.Process)})
 		}
 	}
 	return actions
@@ -78,6 +78,6 @@ func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 			others++
 		}
 	}
-	heir, whole := s.Heir(m, func(by *Member) bool { return v.fresh(by) && !s.mayHaveStopped(by) })
-	return heir != nil && whole && others > 1
+	promoted, whole := s.PromotionCandidate(m, func(by *Member) bool { return v.fresh(by) && !s.mayHaveStopped(by) })
+	return promoted != nil && whole && others > 1
 }

@@ -64,7 +64,7 @@ func TestTakeOvers(t *testing.T) {
 			}
 			return Sign{Ago: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
-		actions := takeOvers(s, View{Sign: sign, At: 5})
+		actions := failoverActions(s, View{Sign: sign, At: 5})
 		if got := decided(s, actions); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -73,7 +73,7 @@ func TestTakeOvers(t *testing.T) {
 				t.Errorf("%s: %+v", c.name, r)
 			}
 		}
-		if again := takeOvers(s, View{Sign: sign}); len(again) > 0 {
+		if again := failoverActions(s, View{Sign: sign}); len(again) > 0 {
 			t.Errorf("%s: then %v", c.name, again)
 		}
 	}
@@ -86,7 +86,7 @@ func TestHeirEndsFirst(t *testing.T) {
 	copied(t, s, apply, "ab bc")
 	apply(NewRest(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	late := takeOvers(s, View{})[0].(Propose).Entry
+	late := failoverActions(s, View{})[0].(Propose).Entry
 	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).process(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestWantedCopies(t *testing.T) {
 func TestBareUntilCovered(t *testing.T) {
 	s, apply := founded(t, 1, "a", "b", "c", "d")
 	copied(t, s, apply, "ab ac bc")
-	apply(NewTakeOver(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	copied(t, s, apply, "bd")
 	if a := s.Assignment(0); !a.Bare || !a.In(s.ByID(id("c")).Process) || !a.In(s.ByID(id("d")).Process) {
 		t.Fatalf("c and d are to be holders: %+v", a)

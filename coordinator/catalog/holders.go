@@ -14,8 +14,8 @@ import (
 type holders = [directory.MaxReplicationFactor - 1]directory.Process
 
 // shared returns the holders of a shard that heir takes over.
-func (s *State) survivingReplicas(p *shard, dead, heir *Member) (all holders) {
-	for i, c := range heir.InSync {
+func (s *State) survivingReplicas(p *shard, dead, promoted *Member) (all holders) {
+	for i, c := range promoted.InSync {
 		if slices.Contains(dead.InSync[:], c) && p.In(c.Process) {
 			all[i] = c.Process
 		}

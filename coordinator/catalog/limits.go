@@ -39,7 +39,7 @@ const (
 	// enough for months, few beside the numbers for processes, which are used again.
 	MaxFormer = directory.MaxProcess / 16
 	// keptTakeovers is how many takeovers people are told of.
-	keptTakeovers = 8
+	maxFailoverHistory = 8
 	// pastIncarnations is how many former incarnations of a member are remembered, so that a late copy of an
 	// entry does not count as one of a new process.
 	pastIncarnations = 8

@@ -18,11 +18,11 @@ func dropRetained(s *State, apply func(*Entry) Result) {
 func TestStaleReplicaPromotion(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	copied(t, s, apply, "ab")
-	delayed := NewTakeOver(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
+	delayed := NewFailover(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
 	dropRetained(s, apply)
 	dropRetained(s, apply)
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	if actions := takeOvers(s, View{}); len(actions) > 0 || apply(delayed).Refused != UnfitTarget {
+	if actions := failoverActions(s, View{}); len(actions) > 0 || apply(delayed).Refused != UnfitTarget {
 		t.Fatalf("a stale replica is promoted although its primary may return: %v", actions)
 	}
 	restored := New()
@@ -30,7 +30,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 		t.Fatal(err)
 	}
 	join := NewJoin(someone("a", 2, 200), nil, 2)
-	if r := apply(join); r.Refused != HeirFirst {
+	if r := apply(join); r.Refused != FailoverPending {
 		t.Fatalf("the primary has restarted with empty shards: %+v", r)
 	}
 	apply(restored.Before(join, View{}))

@@ -176,5 +176,5 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 
 // unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.
 func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
-	return p.Taken != 0 && !p.HandedOver() && s.hasReplicaLog(e, p.Taken)
+	return p.PromotedFrom != 0 && !p.HandedOver() && s.hasReplicaLog(e, p.PromotedFrom)
 }

@@ -13,17 +13,17 @@ func TestHeirOfAnHeir(t *testing.T) {
 		s, apply := founded(t, 2, "a", "b", "c", "d")
 		copied(t, s, apply, "ac ab bd bc")
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-		if heir, _ := s.Heir(a, nil); heir != b {
-			t.Fatalf("the heir is %d", heir.Number)
+		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
+			t.Fatalf("the heir is %d", promoted.Number)
 		}
-		if apply(NewTakeOver(a, b, true, nil, 1)); dropped {
+		if apply(NewFailover(a, b, true, nil, 1)); dropped {
 			apply(NewReplicaDrop(b, c.process(), false))
 			apply(NewReplicaAdd(b, c.process(), nil))
 		}
-		if heir, whole := s.Heir(b, nil); whole == dropped || whole && heir != c {
-			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, heir.Number, whole)
+		if promoted, whole := s.PromotionCandidate(b, nil); whole == dropped || whole && promoted != c {
+			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, promoted.Number, whole)
 		}
-		if apply(NewTakeOver(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
+		if apply(NewFailover(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
 		}
 	}
@@ -90,7 +90,7 @@ func TestRewind(t *testing.T) {
 	if err := apply(restart("b", Restart{Rewound: 200, Stored: []directory.Process{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(takeOvers(s, View{})) > 0 {
+	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(failoverActions(s, View{})) > 0 {
 		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
 	}
 	forget, _ := s.NewForget(id("a"), nil, 3)

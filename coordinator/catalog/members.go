@@ -93,7 +93,7 @@ func (s *State) nextProcess() directory.Process {
 	for {
 		s.process = s.process%directory.MaxProcess + 1
 		if s.find(func(m *Member) bool { return m.Process == s.process }) == nil && !s.isFormer(s.process) &&
-			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.Taken == s.process }) {
+			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.process }) {
 			return s.process
 		}
 	}
@@ -131,7 +131,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		return refuse(MayServe)
 	}
 	if first != nil || s.staleHeirFirst(m, e, nil) != nil {
-		return refuse(HeirFirst)
+		return refuse(FailoverPending)
 	}
 	if m.Rewind != 0 && m.Disk == now.Disk && e.GetRewound() != m.Rewind {
 		return Result{Refused: RewindFirst, Move: m.Rewind}
@@ -199,7 +199,7 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 			p.Bare = true
 			continue
 		}
-		if p.Taken, p.Bare = 0, false; !has[i] {
+		if p.PromotedFrom, p.Bare = 0, false; !has[i] {
 			p.empty(&loss)
 		}
 	}
@@ -209,7 +209,7 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 // empty makes a shard begin anew under its epoch, and adds it to a loss.
 func (p *shard) empty(loss *directory.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
-	p.Since, p.Brought, p.Taken, p.Bare, p.Lender = p.Epoch, 0, 0, false, 0
+	p.Since, p.Brought, p.PromotedFrom, p.Bare, p.Lender = p.Epoch, 0, 0, false, 0
 	p.Holders = holders{}
 	p.lose(loss.At)
 }

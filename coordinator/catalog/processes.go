@@ -15,14 +15,14 @@ type processes struct {
 	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
 	former []directory.Former
 	// takeovers are the last ones. Directories share the list, too.
-	takeovers []directory.Takeover
+	failovers []directory.Failover
 	mark      Mark // the last one in their logs
 }
 
 // tookOver notes a takeover.
-func (p *processes) tookOver(t directory.Takeover) {
-	all := append(slices.Clone(p.takeovers), t)
-	p.takeovers = all[max(0, len(all)-keptTakeovers):]
+func (p *processes) tookOver(t directory.Failover) {
+	all := append(slices.Clone(p.failovers), t)
+	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
 }
 
 // ended notes that a member's process has ended and another one follows, which has its data or not.
@@ -69,7 +69,7 @@ func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 	if p.mark.Number != 0 {
 		e.Mark = p.mark.encode()
 	}
-	for _, t := range p.takeovers {
+	for _, t := range p.failovers {
 		e.Takeovers = append(e.Takeovers, &troupev1.CatalogTakeover{
 			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.Silent, Shards: uint32(t.Shards),
 		})
@@ -89,10 +89,10 @@ func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
 	}
 	p.process = directory.Process(e.GetProcess())
 	for _, t := range e.GetTakeovers() {
-		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.takeovers) >= keptTakeovers {
+		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.failovers) >= maxFailoverHistory {
 			return false
 		}
-		p.takeovers = append(p.takeovers, directory.Takeover{
+		p.failovers = append(p.failovers, directory.Failover{
 			From: directory.Number(t.GetFrom()), To: directory.Number(t.GetTo()), At: t.GetAt(), Silent: t.GetSilent(), Shards: int(t.GetShards()),
 		})
 	}

@@ -65,8 +65,8 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 	s.applied = max(s.applied, s.epoch)
 	for _, id := range gone {
 		m := s.ByID(id)
-		if heir := s.lastResortCandidate(m, nil); heir != nil {
-			if r := s.Apply(s.applied+1, NewTakeOver(m, heir, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
+		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
+			if r := s.Apply(s.applied+1, NewFailover(m, promoted, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
 				return r.Refused
 			}
 		}
@@ -87,7 +87,7 @@ func (s *State) Missing(here func(*Member) bool, loads *Loads) (shards int, keys
 	known = true
 	for i := range s.members {
 		m := &s.members[i]
-		if _, whole := s.Heir(m, here); !here(m) && !whole {
+		if _, whole := s.PromotionCandidate(m, here); !here(m) && !whole {
 			told := loads.Keys(s, m.Number)
 			shards += s.Owned(m.Number)
 			known = known && len(told) == s.Owned(m.Number)

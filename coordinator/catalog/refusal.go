@@ -39,7 +39,7 @@ const (
 	DiskMissing
 	UnsupportedVersion
 	TooManyReplicas
-	HeirFirst
+	FailoverPending
 	ShardMissing
 	ReplicaRequired
 	HasShards
@@ -82,7 +82,7 @@ var refusals = [...]string{
 	DiskMissing:        "the data of the member's shards was in another folder",
 	UnsupportedVersion: "this release of Troupe does not support the cluster version in force: run the same release as the other nodes",
 	TooManyReplicas:    "the member's data has as many copies as it can",
-	HeirFirst:          "a copy of what the member's last process had takes over first",
+	FailoverPending:    "a copy of what the member's last process had takes over first",
 	ShardMissing:       "the copy does not have a shard that others have",
 	ReplicaRequired:    "the owner reaches nobody, and its copy is up: that takes over",
 	HasShards:          "the member has shards, which a witness does not keep: drain it first",

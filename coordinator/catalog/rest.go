@@ -74,7 +74,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 			return refuse(UnknownShard)
 		}
 		switch p := &s.shards[k.GetShard()]; {
-		case p.Primary == to.Number && p.HandedOver() && p.Taken == primary.Process && p.Epoch == k.GetEpoch()+1:
+		case p.Primary == to.Number && p.HandedOver() && p.PromotedFrom == primary.Process && p.Epoch == k.GetEpoch()+1:
 			done++ // the entry comes twice
 		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
@@ -94,7 +94,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
 		p.Primary, p.To, p.MoveID, p.Lender, p.Holders = to.Number, 0, 0, 0, holders{}
-		p.Since, p.Brought, p.Taken, p.Bare = p.Epoch, s.applied, primary.Process, true
+		p.Since, p.Brought, p.PromotedFrom, p.Bare = p.Epoch, s.applied, primary.Process, true
 		if e.GetLent() {
 			p.Lender = primary.Number
 		}
@@ -154,7 +154,7 @@ func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.Taken) {
+		if p := &s.shards[i]; p.Primary == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.PromotedFrom) {
 			return m.Disk == e.GetMember().GetDisk()
 		}
 	}

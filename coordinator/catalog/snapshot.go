@@ -26,7 +26,7 @@ func (s *State) Snapshot() []byte {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
 			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.To), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.Since, Brought: p.Brought,
-			Taken: uint32(p.Taken), Bare: p.Bare, Home: uint32(p.Lender), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
+			Taken: uint32(p.PromotedFrom), Bare: p.Bare, Home: uint32(p.Lender), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -139,7 +139,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
 			Primary: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
-			Taken: directory.Process(v.GetTaken()), Bare: v.GetBare(), Lender: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
+			PromotedFrom: directory.Process(v.GetTaken()), Bare: v.GetBare(), Lender: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}

@@ -36,7 +36,7 @@ func (s *State) releaseStale(m *Member) {
 // staleHeir returns the most recent stale replica of m that is up and for which fit, which may be nil, is true. It
 // returns nil if there is none, if m has no shards, or if an in-sync replica is up.
 func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
-	if inSync, _ := s.Heir(m, nil); inSync != nil || s.Owned(m.Number) == 0 {
+	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.Owned(m.Number) == 0 {
 		return nil
 	}
 	for _, c := range m.Stale {

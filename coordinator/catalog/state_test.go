@@ -101,10 +101,10 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Primary != who.Number })
 		return NewHandOver(who, other.process(), has, rapid.Bool().Draw(t, "lent"))
 	}
-	if heir, _ := s.Heir(who, nil); heir != nil {
-		other = heir
+	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
+		other = promoted
 	}
-	return NewTakeOver(who, other, rapid.Bool().Draw(t, "ended"), []Keys{{0, 3}}, 1)
+	return NewFailover(who, other, rapid.Bool().Draw(t, "ended"), []Keys{{0, 3}}, 1)
 }
 
 // TestAnyEntriesKeepTheCatalogWhole: one owner a shard, epochs never go back, what is

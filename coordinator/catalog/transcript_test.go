@@ -172,8 +172,8 @@ func (p *play) entry(command string, a args) *Entry {
 	case "cover":
 		return NewCovered(&judged, a.kept())
 	case "take":
-		heir := p.s.ByID(id(a.word(1)))
-		return NewTakeOver(&judged, heir, a.word(2) == "ended", a.keys(), at)
+		promoted := p.s.ByID(id(a.word(1)))
+		return NewFailover(&judged, promoted, a.word(2) == "ended", a.keys(), at)
 	case "rest":
 		return NewRest(&judged, a.word(1) == "over", at)
 	case "hand":
@@ -286,8 +286,8 @@ func show(s *State) string {
 		if p.Since != p.Epoch {
 			fmt.Fprintf(&b, " since %d", p.Since)
 		}
-		if p.Taken != 0 {
-			fmt.Fprintf(&b, " taken from process %d", p.Taken)
+		if p.PromotedFrom != 0 {
+			fmt.Fprintf(&b, " taken from process %d", p.PromotedFrom)
 		}
 		if p.Bare {
 			b.WriteString(" bare")

@@ -171,7 +171,7 @@ func (c *Cluster) withholdsLease(s *catalog.State, b beat) bool {
 		return false
 	}
 	if m := s.ByID(b.id); m != nil {
-		if heir, whole := s.Heir(m, nil); heir != nil && whole {
+		if heir, whole := s.PromotionCandidate(m, nil); heir != nil && whole {
 			return true
 		}
 	}

@@ -93,10 +93,10 @@ func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[di
 		if a.Primary != n || !a.HandedOver() || !a.Bare || slices.ContainsFunc(has, is) {
 			continue
 		}
-		if all[a.Taken] == nil {
-			all[a.Taken] = map[int]uint64{}
+		if all[a.PromotedFrom] == nil {
+			all[a.PromotedFrom] = map[int]uint64{}
 		}
-		all[a.Taken][i] = a.Epoch
+		all[a.PromotedFrom][i] = a.Epoch
 	}
 	return all
 }

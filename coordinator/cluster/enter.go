@@ -112,7 +112,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 				return c.diskMissingError()
 			case errors.Is(err, catalog.MayServe):
 				news = "the process that this node had before does not answer, and may still serve for a moment: waiting for its end"
-			case errors.Is(err, catalog.HeirFirst):
+			case errors.Is(err, catalog.FailoverPending):
 				news = "another node is about to take over what this one had before: waiting for that"
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
 				return fmt.Errorf("the cluster does not take this node: %w", refusal)

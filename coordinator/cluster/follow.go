@@ -213,7 +213,7 @@ func (f *follower) tell(d *directory.Directory) {
 		}
 	}
 	f.tellMembers(d)
-	f.tellTaken(d)
+	f.logFailovers(d)
 	var known []directory.Loss
 	if f.last != nil {
 		known = f.last.Losses
@@ -222,15 +222,15 @@ func (f *follower) tell(d *directory.Directory) {
 }
 
 // tellTaken logs the takeovers since the last directory.
-func (f *follower) tellTaken(d *directory.Directory) {
+func (f *follower) logFailovers(d *directory.Directory) {
 	name := func(n directory.Number) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
 		}
 		return "" // it has left since
 	}
-	for _, t := range d.Takeovers {
-		if f.last != nil && !slices.Contains(f.last.Takeovers, t) {
+	for _, t := range d.Failovers {
+		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
 			f.c.o.Logger.Warn("a node has taken over the shards of another one, of which it has a copy", "node", name(t.To), "from", name(t.From),
 				"shards", t.Shards, "silent", time.Duration(t.Silent)*time.Millisecond)
 		}

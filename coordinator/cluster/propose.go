@@ -75,7 +75,7 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 		if r, err := c.proposeHere(ctx, first); err != nil {
 			return catalog.Result{}, err
 		} else if r.Refused == catalog.UnfitTarget && e.GetForget() != nil { // the shards would open empty, though there is a copy
-			return catalog.Result{Refused: catalog.HeirFirst}, nil
+			return catalog.Result{Refused: catalog.FailoverPending}, nil
 		}
 	}
 	if _, unchanged := c.preview(e); unchanged {

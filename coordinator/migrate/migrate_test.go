@@ -32,8 +32,8 @@ func TestJudge(t *testing.T) {
 		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Void},
 		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Void},
 		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, LostAt: 3}, Void},
-		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, Taken: 4}, Void},
-		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 8, Taken: 4}, Exchanged},
+		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Void},
+		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 8, PromotedFrom: 4}, Exchanged},
 		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Void},
 		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Void},
 	} {

@@ -167,8 +167,8 @@ func unserved(c *Cluster) *Finding {
 		}
 		since := Called(n) + " stopped answering" + ago(c, n) + "."
 		switch {
-		case heirs(st, n) != "":
-			since += " " + heirs(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
+		case promotionCandidates(st, n) != "":
+			since += " " + promotionCandidates(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
 		case len(n.InSync) > 0:
 			since += " No node that has a copy of its keys answers either."
 		case st.Node(n.StoredAt) != nil:

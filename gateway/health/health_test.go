@@ -176,10 +176,10 @@ func TestJournal(t *testing.T) {
 		d.Members[1].State = directory.Down
 	}), 3000)
 	j.Look(at(5, func(d *directory.Directory) {
-		d.Takeovers = []directory.Takeover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
+		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
 		d.Members[1].Incarnation = 0
 		for i := range 3 {
-			d.Assignments[i].Taken, d.Assignments[i].Epoch = 7, 1
+			d.Assignments[i].PromotedFrom, d.Assignments[i].Epoch = 7, 1
 		}
 		d.Members[1].State = directory.Down
 	}), 4000)

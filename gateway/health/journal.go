@@ -66,8 +66,8 @@ func (j *Journal) Look(d *directory.Directory, now int64) []Event {
 			j.add(Event{At: now, Say: m.Name + " has left", Short: m.Name + " left"})
 		}
 	}
-	for _, t := range d.Takeovers {
-		if !slices.Contains(before.Takeovers, t) {
+	for _, t := range d.Failovers {
+		if !slices.Contains(before.Failovers, t) {
 			j.add(Event{At: now, Say: tookOver(d, before, &t)})
 		}
 	}
@@ -105,7 +105,7 @@ func restarted(before, now *directory.Member) bool {
 	return before.Incarnation != now.Incarnation && now.State != directory.Down
 }
 
-func tookOver(d, before *directory.Directory, t *directory.Takeover) string {
+func tookOver(d, before *directory.Directory, t *directory.Failover) string {
 	say := fmt.Sprintf("%s took over %d shards of %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
 	if t.Silent > 0 {
 		say += fmt.Sprintf(", which had been silent for %.1f s", float64(t.Silent)/1000)
@@ -125,7 +125,7 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 	var ways []way
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.Taken != 0 && !is.HandedOver() {
+		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.PromotedFrom != 0 && !is.HandedOver() {
 			continue
 		}
 		why := session.WhyMoved(is)

@@ -30,8 +30,8 @@ func Sentinel(before, d *directory.Directory) (all []Message) {
 		if was.State != directory.Down && m.State == directory.Down {
 			tell(m, "+sdown", "+odown")
 		}
-		for _, t := range d.Takeovers {
-			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Takeovers, t) {
+		for _, t := range d.Failovers {
+			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Failovers, t) {
 				tell(was, "+failover-end")
 				all = append(all, Message{"+switch-master", fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
 			}

@@ -70,7 +70,7 @@ func up(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 }
 
 // heirs names the nodes that have a copy of what n has, and answer.
-func heirs(st *session.ClusterStatus, n *session.NodeStatus) string {
+func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var all []*session.NodeStatus
 	for _, number := range n.InSync {
 		if c := st.Node(number); c != nil && c.State != session.Unreachable {

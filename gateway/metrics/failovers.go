@@ -12,7 +12,7 @@ import (
 type failoverCounter struct {
 	mu    sync.Mutex
 	epoch uint64 // of the topology that seen comes from
-	seen  []directory.Takeover
+	seen  []directory.Failover
 	total int
 }
 
@@ -23,11 +23,11 @@ func (c *failoverCounter) observe(d *directory.Directory) int {
 	if d.Epoch < c.epoch {
 		return c.total
 	}
-	for _, failover := range d.Takeovers {
+	for _, failover := range d.Failovers {
 		if !slices.Contains(c.seen, failover) {
 			c.total++
 		}
 	}
-	c.epoch, c.seen = d.Epoch, d.Takeovers
+	c.epoch, c.seen = d.Epoch, d.Failovers
 	return c.total
 }

@@ -8,10 +8,10 @@ import (
 
 func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
 	var counter failoverCounter
-	var all []directory.Takeover
+	var all []directory.Failover
 	for i := 1; i <= 20; i++ {
-		all = append(all, directory.Takeover{Shards: i})
-		d := &directory.Directory{Epoch: uint64(i), Takeovers: all[max(len(all)-8, 0):]}
+		all = append(all, directory.Failover{Shards: i})
+		d := &directory.Directory{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
 		if first, again := counter.observe(d), counter.observe(d); first != i || again != i {
 			t.Fatalf("after %d failovers the counter is %d, and then %d", i, first, again)
 		}

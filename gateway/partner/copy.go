@@ -213,7 +213,7 @@ func (c *localReplica) frame(b []byte) error {
 			c.tell(encodeHas(c.standby))
 			return nil
 		case frameTail, frameInherit:
-			c.tell(heir{c.p}.answer(c, b[0], b[1:]))
+			c.tell(promoter{c.p}.answer(c, b[0], b[1:]))
 			return nil
 		case frameRoom:
 			c.tell(binary.LittleEndian.AppendUint64(nil, uint64(c.p.o.Memory.Spare())))
@@ -338,7 +338,7 @@ func (c *localReplica) part(d *directory.Directory) {
 	if !c.over {
 		c.standby.Part(func(n int) uint64 {
 			a := d.Assignments[n]
-			if a.Bare && a.HandedOver() && a.Taken == c.of.Process && mutual(d, a.Primary) {
+			if a.Bare && a.HandedOver() && a.PromotedFrom == c.of.Process && mutual(d, a.Primary) {
 				return a.Epoch - 1 // see passedOn
 			}
 			return a.Epoch

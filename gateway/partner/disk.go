@@ -60,7 +60,7 @@ func (k keeper) open(c *localReplica, recall bool) {
 	if done {
 		return
 	}
-	if _, taken := takenAt(path); taken { // the link is late, and these files may still be needed
+	if _, promoted := promotedAt(path); promoted { // the link is late, and these files may still be needed
 		return
 	}
 	var f *files

@@ -24,7 +24,7 @@ import (
 // over from a process whose copy is not in its memory any more.
 
 // takenName is the file in a folder which says that this node has taken over from the process, and at which position of its log.
-const takenName = "taken-%d"
+const promotedMarker = "taken-%d"
 
 // files are those of one copy.
 type files struct {
@@ -104,11 +104,11 @@ func (f *files) close() error {
 }
 
 // closeTaken is close for a copy that this node takes over at a position.
-func (f *files) closeTaken(position uint64) error {
+func (f *files) closePromoted(position uint64) error {
 	if f == nil {
 		return nil
 	}
-	note, err := f.fs.Create(fmt.Sprintf(takenName, position))
+	note, err := f.fs.Create(fmt.Sprintf(promotedMarker, position))
 	if err == nil {
 		err = errors.Join(note.Close(), f.fs.SyncDir())
 	}
@@ -116,13 +116,13 @@ func (f *files) closeTaken(position uint64) error {
 }
 
 // takenAt returns the position that closeTaken has noted in a folder; false: it has not.
-func takenAt(path string) (position uint64, taken bool) {
+func promotedAt(path string) (position uint64, promoted bool) {
 	entries, _ := os.ReadDir(path) // loadFiles tells of errors
-	taken = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		_, err := fmt.Sscanf(e.Name(), takenName, &position)
+	promoted = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		_, err := fmt.Sscanf(e.Name(), promotedMarker, &position)
 		return err == nil
 	})
-	return position, taken
+	return position, promoted
 }
 
 // Handed returns shards from the copy of a process in a Disk.Dir, which that has handed over to an earlier process of this node. These are
@@ -187,14 +187,14 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 
 // load reads a copy. Only shards count that its owner has given away, unless this node has taken over from that.
 func (o *Origins) load(path string) error {
-	until, taken := takenAt(path)
+	until, promoted := promotedAt(path)
 	f, l, err := loadFiles(path, until)
 	if err != nil {
 		return err
 	}
 	all, err := l.End(nil, true).Take()
 	if err == nil {
-		if o.replicas = append(o.replicas, all); !taken {
+		if o.replicas = append(o.replicas, all); !promoted {
 			(&replay.State{Shards: all.Shards}).Close()
 			all.Shards = nil
 		}

@@ -24,13 +24,13 @@ const (
 var errApart = errors.New("its copy of a node that this one takes over from cannot be made the same as this one's")
 
 // heir takes over from other processes.
-type heir struct{ *Partners }
+type promoter struct{ *Partners }
 
 // Take ends the copy of a process's log, and returns what it has come to. It is nil if there is none.
 func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
-	d, h := p.o.Where.Load(), heir{p}
+	d, h := p.o.Where.Load(), promoter{p}
 	c := h.replicaOf(of)
 	if c == nil || !c.Freeze() {
 		return h.load(d, of)
@@ -39,7 +39,7 @@ func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
 }
 
 // load is Take for a copy that an earlier process of this node has left on the disk.
-func (h heir) load(d *directory.Directory, of directory.Process) (*replay.State, error) {
+func (h promoter) load(d *directory.Directory, of directory.Process) (*replay.State, error) {
 	epochs := takeover.Shards(d, of, 0)
 	at := slices.IndexFunc(d.Former, func(f directory.Former) bool { return f.Process == of })
 	if len(epochs) == 0 || at < 0 || !slices.Contains(Stored(h.o.Disk.Dir), of) {
@@ -51,18 +51,18 @@ func (h heir) load(d *directory.Directory, of directory.Process) (*replay.State,
 	if err != nil {
 		return nil, err
 	}
-	h.note(f.closeTaken(l.Position()))
+	h.note(f.closePromoted(l.Position()))
 	return l.End(nil, false).Take()
 }
 
-func (h heir) note(err error) {
+func (h promoter) note(err error) {
 	if err != nil {
 		h.o.Logger.Warn("a copy that is taken over is not on the disk until its shards have checkpoints", "error", err)
 	}
 }
 
 // copy is takeover.Copies.
-func (h heir) replicaOf(of directory.Process) takeover.Replica {
+func (h promoter) replicaOf(of directory.Process) takeover.Replica {
 	if c := h.copyOf(of); c != nil {
 		return estate{c}
 	}
@@ -70,7 +70,7 @@ func (h heir) replicaOf(of directory.Process) takeover.Replica {
 }
 
 // holders returns the links to all partners, of which some may be holders.
-func (h heir) holders() takeover.Links {
+func (h promoter) holders() takeover.Links {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	all := takeover.Links{}
@@ -83,7 +83,7 @@ func (h heir) holders() takeover.Links {
 }
 
 // answer is a holder's part. c is its copy of the heir, whose goroutine calls it.
-func (h heir) answer(c *localReplica, kind byte, question []byte) []byte {
+func (h promoter) answer(c *localReplica, kind byte, question []byte) []byte {
 	var s takeover.Share
 	if json.Unmarshal(question, &s) != nil || s.Of == c.of.Process {
 		return nil
@@ -129,14 +129,14 @@ func (e estate) With(f func(takeover.Log)) { e.c.with(func() { f(e) }) }
 
 // End implements takeover.Copy.
 func (e estate) End() (*replay.State, error) {
-	c, h := e.c, heir{e.c.p}
+	c, h := e.c, promoter{e.c.p}
 	h.mu.Lock()
 	delete(h.ours, c.of.Process)
 	h.mu.Unlock()
 	if !c.stop() {
 		return nil, errClosed
 	}
-	h.note(c.disk.files.closeTaken(c.position))
+	h.note(c.disk.files.closePromoted(c.position))
 	return c.standby.Take()
 }
 

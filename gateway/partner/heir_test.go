@@ -63,11 +63,11 @@ func newTrio(t *testing.T, behind int) *trio {
 }
 
 // assign makes a member the owner of all shards, and the node whose directory that is.
-func (r *trio) assign(owner directory.Number, epoch uint64, taken directory.Process) {
+func (r *trio) assign(owner directory.Number, epoch uint64, promoted directory.Process) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
-	d.Former = []directory.Former{{Process: 1, Member: owner, Log: taken}}
-	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, Taken: taken, Bare: true}
+	d.Former = []directory.Former{{Process: 1, Member: owner, Log: promoted}}
+	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, PromotedFrom: promoted, Bare: true}
 	a.Holders[0] = 3
 	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
 	r.where.Advance(&d)

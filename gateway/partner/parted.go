@@ -67,7 +67,7 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 		return nil, false
 	}
 	a := d.Assignments[shard]
-	from, c := d.Of(a.Taken), p.copyOf(a.Taken)
+	from, c := d.Of(a.PromotedFrom), p.copyOf(a.PromotedFrom)
 	if a.Epoch != epoch+1 || !a.HandedOver() || from == nil || !from.HasInSyncReplica(d.Me()) || c == nil {
 		return nil, a.Epoch <= epoch
 	}

@@ -163,11 +163,11 @@ type LossAcknowledger interface {
 // CopiesStatus is what a cluster has of copies.
 type ReplicationStatus struct {
 	ReplicationFactor int              `json:"copies"`    // how many nodes are to have each shard, its owner included
-	Takeovers         []TakeoverStatus `json:"takeovers"` // the last ones, the latest last
+	Failovers         []FailoverStatus `json:"takeovers"` // the last ones, the latest last
 }
 
 // TakeoverStatus tells that a node has taken over what another one had.
-type TakeoverStatus struct {
+type FailoverStatus struct {
 	From   directory.Number `json:"from"`
 	To     directory.Number `json:"to"`
 	At     int64            `json:"at"`
@@ -288,10 +288,10 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 		ID: d.ClusterID, Name: d.Cluster, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]directory.Number{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
-		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Takeovers: []TakeoverStatus{}},
+		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
-	for _, t := range d.Takeovers {
-		st.Takeovers = append(st.Takeovers, TakeoverStatus(t))
+	for _, t := range d.Failovers {
+		st.Failovers = append(st.Failovers, FailoverStatus(t))
 	}
 	st.Losses = make([]LossStatus, len(d.Losses))
 	for i, loss := range d.Losses {

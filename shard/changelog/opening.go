@@ -15,7 +15,7 @@ const (
 	Kept                // this node had it before, under another epoch
 	Moved               // a move has brought it, see Incoming
 	// Taken: this node had a copy of it, and takes over from the node that had the shard. The log does not have this data.
-	Taken
+	Promoted
 )
 
 // Opening tells with which data a shard opens.
@@ -36,7 +36,7 @@ func (o *Opening) Encode() []byte {
 
 // ParseOpening reads the operations of a part of Opened.
 func ParseOpening(b []byte) (o Opening, err error) {
-	if len(b) == 0 || Origin(b[0]) > Taken {
+	if len(b) == 0 || Origin(b[0]) > Promoted {
 		return o, errRecord
 	}
 	o.From, b = Origin(b[0]), b[1:]

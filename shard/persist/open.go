@@ -28,7 +28,7 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{o: o, shards: map[int]*loading{}, taken: map[int]*keyspace.Keyspace{}}
+	l := &loader{o: o, shards: map[int]*loading{}, promoted: map[int]*keyspace.Keyspace{}}
 	if err := l.find(names); err != nil {
 		return nil, nil, err
 	}
@@ -56,7 +56,7 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	for n, ks := range l.taken { // the order has no effect
+	for n, ks := range l.promoted { // the order has no effect
 		if d := found.Shards[n]; d.KS == ks {
 			o.Log.Bring(n, d.Epoch, ks)
 		}
@@ -79,7 +79,7 @@ type loader struct {
 	checkpoints map[int]uint64 // their positions, by shard
 	segments    []segment
 	shards      map[int]*loading
-	taken       map[int]*keyspace.Keyspace // what Options.Former has returned
+	promoted    map[int]*keyspace.Keyspace // what Options.Former has returned
 	end         uint64                     // of the log
 	cut         int64
 	progress    progress
@@ -197,7 +197,7 @@ func (l *loader) readLog(found *Restored) error {
 		r.Former = func(n int, epoch uint64) *keyspace.Keyspace {
 			ks := l.o.Former(n, epoch)
 			if ks != nil {
-				l.taken[n] = ks
+				l.promoted[n] = ks
 			}
 			return ks
 		}

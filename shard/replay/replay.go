@@ -337,8 +337,8 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	if err != nil {
 		return err
 	}
-	inherited := o.From == changelog.Taken && s.epoch == p.Epoch
-	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Kept || inherited) {
+	promoted := o.From == changelog.Promoted && s.epoch == p.Epoch
+	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Kept || promoted) {
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
@@ -347,8 +347,8 @@ func (r *Replay) opened(s *shard, p *changelog.Part) error {
 	switch {
 	case o.From == changelog.Empty:
 		s.data = NewData(r.makers, o.First, o.Slots, o.Seed)
-	case o.From == changelog.Taken, s.arrived == 0 && r.partial:
-		if r.Former != nil && o.From == changelog.Taken {
+	case o.From == changelog.Promoted, s.arrived == 0 && r.partial:
+		if r.Former != nil && o.From == changelog.Promoted {
 			if ks := r.Former(p.Shard, p.Epoch-1); ks != nil {
 				s.data = adopt(ks, r.makers)
 			}

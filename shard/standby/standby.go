@@ -155,7 +155,7 @@ func (s *Standby) abandon() {
 }
 
 // Inherit is replay.Inherit.
-func (s *Standby) Inherit(from *replay.State, of uint64, epochs map[int]uint64) {
+func (s *Standby) ApplyPromotion(from *replay.State, of uint64, epochs map[int]uint64) {
 	s.log.ApplyPromotion(from, of, epochs, s.position)
 	s.err = cmp.Or(s.err, s.log.Flush())
 }

@@ -64,7 +64,7 @@ type holder struct {
 func Shards(d *directory.Directory, of, holder directory.Process) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.Taken == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
+		if a.Primary == d.Self && a.PromotedFrom == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
 			epochs[i] = a.Epoch
 		}
 	}
@@ -196,7 +196,7 @@ func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (answe
 func inherit(into *standby.Standby, dead Replica, of directory.Process, epochs map[int]uint64) error {
 	all, err := dead.End()
 	if err == nil {
-		into.Inherit(all, uint64(of), epochs)
+		into.ApplyPromotion(all, uint64(of), epochs)
 	}
 	return err
 }
@@ -229,5 +229,5 @@ func Needed(d *directory.Directory, of directory.Process) bool {
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
 func Recalled(d *directory.Directory, of directory.Process) bool {
 	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Process == of && f.As == of }) &&
-		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Taken == of && !a.HandedOver() })
+		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.HandedOver() })
 }
