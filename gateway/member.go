@@ -274,7 +274,7 @@ func (m *member) moves() (all []cluster.Move) {
 			Shard: v.Shard, ID: v.ID, Phase: v.Phase, Age: now - v.Started, Keys: v.KeysSent, Bytes: v.Bytes, KeysLeft: v.KeysLeft,
 		})
 	}
-	return append(all, m.g.storage.replication.Fills()...)
+	return append(all, m.g.storage.replication.SyncProgress()...)
 }
 
 // Status implements session.Cluster. What members say of themselves the catalog's
@@ -327,8 +327,8 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, v := range r.Moves {
 		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
-			if n := st.Node(st.Shards[v.Shard].Primary); n != nil && len(n.FilledAt) > 0 {
-				n.FilledUntil = max(n.FilledUntil, now+v.Age*v.KeysLeft/v.Keys)
+			if n := st.Node(st.Shards[v.Shard].Primary); n != nil && len(n.Syncing) > 0 {
+				n.SyncETA = max(n.SyncETA, now+v.Age*v.KeysLeft/v.Keys)
 			}
 		}
 		for i := range st.Moves {

@@ -72,7 +72,7 @@ func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []di
 // Copying implements session.Copying.
 func (m *member) ReplicationStats() session.ReplicationStats {
 	st := m.g.storage.replication.Stats()
-	for _, f := range m.g.storage.replication.Fills() {
+	for _, f := range m.g.storage.replication.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
 	}
 	st.Marked = len(cluster.Marks{Of: m.Cluster}.Last().Positions) > 0

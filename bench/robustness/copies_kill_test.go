@@ -218,8 +218,8 @@ func TestWatchOverFailover(t *testing.T) {
 // lacksCopies returns what copies a cluster does not have yet, "": it has all.
 func lacksCopies(st *session.ClusterStatus) string {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; !n.Witness && (len(n.InSync) < st.ReplicationFactor-1 || len(n.FilledAt) > 0) {
-			return fmt.Sprintf("%s is copied by %v, and is to be by %v", n.Name, n.InSync, n.FilledAt)
+		if n := &st.Nodes[i]; !n.Witness && (len(n.InSync) < st.ReplicationFactor-1 || len(n.Syncing) > 0) {
+			return fmt.Sprintf("%s is copied by %v, and is to be by %v", n.Name, n.InSync, n.Syncing)
 		}
 	}
 	for i := range st.Shards {

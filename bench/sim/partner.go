@@ -22,7 +22,7 @@ const (
 	// askAgain is after how long an entry is proposed again whose result has not come.
 	askAgain = 400
 	// fillChunk is how many bytes of a shard are copied at a time: so few that much happens during a fill.
-	fillChunk = 24
+	syncChunk = 24
 	// compares is how often a slot is compared with its copy, in a partnerTick.
 	compares = 0.1
 	// outgrows is how often a copy is given up while its partner is full, in a partnerTick.
@@ -42,11 +42,11 @@ type replicaSender struct {
 	leaves bool           // it is to be dropped
 	has    map[int]uint64 // epochs of the shards that it had when it last had all
 	until  int64          // an answer is awaited so long, 0: none is
-	fill   *fill          // nil: no shard is being copied
+	sync   *fullSync      // nil: no shard is being copied
 }
 
 // fill is a copy of a shard that is under way.
-type fill struct {
+type fullSync struct {
 	s    *shardNode
 	walk *engine.Walk
 }
@@ -111,14 +111,14 @@ func (o *replicaSender) tick() {
 	case o.full() && p.w.chance(outgrows):
 		p.w.Stats.Outgrown++
 		o.leave()
-	case o.fill != nil:
+	case o.sync != nil:
 		o.copyMore()
 	case p.w.now < o.until, o.questions > 0:
 	case !o.inSync || bare:
 		o.until = p.w.now + maxSilence
 		p.log.Pass()
 		o.ask(func(has map[int]uint64, arriving []int) {
-			if o.until = 0; !o.leaves && o.fill == nil && p.env.Where.Load().Layout() == d.Layout() {
+			if o.until = 0; !o.leaves && o.sync == nil && p.env.Where.Load().Layout() == d.Layout() {
 				o.heard(has, arriving)
 			}
 		})
@@ -143,8 +143,8 @@ func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 			p.w.Stats.Cramped++
 			return
 		case p.log.Undecided() >= o.log.From():
-			p.w.Stats.Fills++
-			o.fill = &fill{s, engine.NewWalk(s.engine)}
+			p.w.Stats.FullSyncs++
+			o.sync = &fullSync{s, engine.NewWalk(s.engine)}
 			o.send(standby.Begin(i, s.engine))
 			return
 		default:
@@ -166,13 +166,13 @@ func (o *replicaSender) full() bool { return !o.p.w.calm && o.p.w.now < o.to.nod
 
 // copyMore copies the next piece of a shard, as standby.Fill does.
 func (o *replicaSender) copyMore() {
-	f, log := o.fill, o.p.log
+	f, log := o.sync, o.p.log
 	var ops []byte
 	done := f.walk.Gone()
 	switch {
 	case done:
 	case !f.walk.Settled():
-		ops, _ = f.walk.Next(fillChunk, false)
+		ops, _ = f.walk.Next(syncChunk, false)
 	case f.walk.Finish(func(b []byte) { ops = append(ops, b...) }):
 		if done = true; log.Undecided() >= o.log.From() {
 			log.At(func(position uint64) { o.send(standby.Exact(f.s.index, f.s.engine, ops, position)) })
@@ -180,7 +180,7 @@ func (o *replicaSender) copyMore() {
 	}
 	if done {
 		f.walk.End()
-		o.fill = nil
+		o.sync = nil
 	} else if len(ops) > 0 {
 		o.send(standby.Data(nil, f.s.index, ops))
 	}
@@ -248,10 +248,10 @@ func (o *replicaSender) leave() {
 // end forgets the partner.
 func (o *replicaSender) end() {
 	p := o.p
-	if o.fill != nil {
-		o.fill.walk.End()
+	if o.sync != nil {
+		o.sync.walk.End()
 	}
-	o.fill, o.leaves, o.broken = nil, true, true
+	o.sync, o.leaves, o.broken = nil, true, true
 	p.partners = slices.DeleteFunc(p.partners, func(other *replicaSender) bool { return other == o })
 	o.log.Close()
 	p.release()

@@ -215,7 +215,7 @@ type Disks struct {
 	Revived, Forgotten, Failovers, Lent, Returned int
 	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
 	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
-	Elections, Fills, Compared, Added, Removed, Blackouts, Rewinds int
+	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Rewinds int
 	Drives
 }
 

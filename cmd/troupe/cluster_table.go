@@ -109,10 +109,10 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 		names = append(names, nameOf(st, at))
 	}
 	until := ""
-	if n.FilledUntil != 0 {
-		until = " until about " + time.UnixMilli(n.FilledUntil).Format(time.TimeOnly)
+	if n.SyncETA != 0 {
+		until = " until about " + time.UnixMilli(n.SyncETA).Format(time.TimeOnly)
 	}
-	for _, at := range n.FilledAt {
+	for _, at := range n.Syncing {
 		names = append(names, nameOf(st, at)+" (under way"+until+")")
 	}
 	if n.StoredAt != 0 && n.State == directory.Down.String() {
@@ -247,7 +247,7 @@ func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 		return replicaList(st, n)
 	}
 	coming := *n
-	coming.InSync, coming.FilledAt = nil, slices.Concat(n.InSync, n.FilledAt)
+	coming.InSync, coming.Syncing = nil, slices.Concat(n.InSync, n.Syncing)
 	return replicaList(st, &coming)
 }
 

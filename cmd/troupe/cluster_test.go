@@ -108,7 +108,7 @@ func TestStatusOfKept(t *testing.T) {
 func TestStatusOfCopies(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
-	st.Nodes[0].InSync, st.Nodes[1].FilledAt = []directory.Number{2}, []directory.Number{1}
+	st.Nodes[0].InSync, st.Nodes[1].Syncing = []directory.Number{2}, []directory.Number{1}
 	st.Shards[1].Bare = true
 	st.Failovers = []session.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, Silent: 2600, Shards: 1},

@@ -93,7 +93,7 @@ func statsSection(w *report) {
 		"instantaneous_ops_per_sec", int64(rates.Commands),
 		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
 		"instantaneous_input_kbps", kilo(rates.In), "instantaneous_output_kbps", kilo(rates.Out),
-		"rejected_connections", st.Rejected.Load(), "sync_full", synced.Filled+servers.Full,
+		"rejected_connections", st.Rejected.Load(), "sync_full", synced.FullSyncs+servers.Full,
 		"sync_partial_ok", synced.Resumed+synced.Adopted+servers.Resumed, "sync_partial_err", synced.Lapsed+servers.Lapsed,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,

@@ -52,19 +52,19 @@ func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
 
 // node is one node: what the catalog says of it, and what it says itself.
 type node struct {
-	Number   directory.Number   `json:"number"`
-	Name     string             `json:"name"`
-	Zone     string             `json:"zone"`
-	State    string             `json:"state"`
-	Since    int64              `json:"since"`
-	Address  string             `json:"address"` // that clients connect to
-	Console  string             `json:"console"` // The address of its page, or "" if it has none.
-	Leads    bool               `json:"leads"`   // the catalog
-	Votes    bool               `json:"votes"`
-	Witness  bool               `json:"witness"` // it keeps no keys
-	Shards   int                `json:"shards"`
-	InSync   []directory.Number `json:"copied_by"`
-	FilledAt []directory.Number `json:"filled_at"`
+	Number  directory.Number   `json:"number"`
+	Name    string             `json:"name"`
+	Zone    string             `json:"zone"`
+	State   string             `json:"state"`
+	Since   int64              `json:"since"`
+	Address string             `json:"address"` // that clients connect to
+	Console string             `json:"console"` // The address of its page, or "" if it has none.
+	Leads   bool               `json:"leads"`   // the catalog
+	Votes   bool               `json:"votes"`
+	Witness bool               `json:"witness"` // it keeps no keys
+	Shards  int                `json:"shards"`
+	InSync  []directory.Number `json:"copied_by"`
+	Syncing []directory.Number `json:"filled_at"`
 	itself
 }
 
@@ -206,7 +206,7 @@ func usualOf(nodes []figures.Node) *figures.Usual {
 func nodeOf(st *session.ClusterStatus, m *session.NodeStatus) node {
 	n := node{
 		Number: m.Number, Name: health.Called(m), Zone: m.Zone, State: m.State, Since: m.Since, Leads: m.Number == st.Leader, Witness: m.Witness,
-		Shards: m.Shards, InSync: m.InSync, FilledAt: m.FilledAt, itself: itself{Age: -1},
+		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing, itself: itself{Age: -1},
 	}
 	if m.Host != "" {
 		n.Address = net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort))

@@ -117,7 +117,7 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	defer temp.Close()           // fill has synced it
 	defer os.Remove(temp.Name()) // it has another name by then, if all went well
 	_ = disk.Lock(temp)          // Where files cannot be locked, RemoveAbandoned removes none.
-	if err := errors.Join(fill(temp, write), ctx.Err()); err != nil {
+	if err := errors.Join(writeAndSync(temp, write), ctx.Err()); err != nil {
 		return "", err
 	}
 	path, err := f.target(current)
@@ -159,7 +159,7 @@ const mode = 0o644
 // writeBuffer is about how many bytes are written at once.
 const writeBuffer = 256 << 10
 
-func fill(f *os.File, write func(io.Writer) error) error {
+func writeAndSync(f *os.File, write func(io.Writer) error) error {
 	if err := f.Chmod(mode); err != nil {
 		return err
 	}

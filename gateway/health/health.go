@@ -262,7 +262,7 @@ func heldOnce(c *Cluster) *Finding {
 		return nil
 	}
 	waits := resting(st) != nil
-	short := underReplicated(st, func(primary *session.NodeStatus) bool { return !waits || len(primary.FilledAt) > 0 })
+	short := underReplicated(st, func(primary *session.NodeStatus) bool { return !waits || len(primary.Syncing) > 0 })
 	if short == 0 {
 		return nil
 	}
@@ -306,7 +306,7 @@ func well(c *Cluster) Finding {
 	case st.ReplicationFactor < 2:
 		f.Why = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
 		f.Cure, f.Does = "CONFIG SET copies 2", "Keep copies"
-	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.FilledAt) > 0 }):
+	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
 		f.Say = "All data is served. Nothing needs you."
 		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)
 	case needed(st) != nil && len(st.Nodes) > 2:

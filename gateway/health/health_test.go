@@ -45,7 +45,7 @@ func TestJudge(t *testing.T) {
 		"well":         {2, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
 		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{2} }, Well, []string{"If b stops, the rest waits"}, ""},
 		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{1, 2} }, Well, []string{"until more nodes have a vote"}, ""},
-		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].FilledAt = []directory.Number{3} }, Well, []string{"still being filled"}, ""},
+		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.Number{3} }, Well, []string{"still being filled"}, ""},
 		"two and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", Holding: session.Holding{Witness: true}}
 			for i := range st.Shards {
@@ -104,8 +104,8 @@ func TestRest(t *testing.T) {
 		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, Lender: 2, Bare: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
-			if len(n.FilledAt) > 0 {
-				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.FilledAt)
+			if len(n.Syncing) > 0 {
+				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.Syncing)
 			}
 		}
 		all := Judge(&Cluster{Status: st})

@@ -13,7 +13,7 @@ import (
 )
 
 // fill gives the partner copies of the shards that it lacks, until it has all of them.
-func (o *remoteReplica) fill(ctx context.Context, l *link) (has, error) {
+func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
 		layout, opened := o.p.o.Where.Load().Layout(), o.opened()
@@ -81,7 +81,7 @@ func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
 }
 
 // fillState tells how far a partner is being filled.
-type fillState struct {
+type syncProgress struct {
 	began      time.Time
 	shard      int           // that is being copied
 	keys, left int64         // of the shards before it, and of the rest
@@ -91,7 +91,7 @@ type fillState struct {
 // copyAll gives the partner copies of these shards.
 func (o *remoteReplica) copyAll(ctx context.Context, l *link, shards []*shard.Handle) error {
 	defer o.filling.Store(nil)
-	st := fillState{began: time.Now()}
+	st := syncProgress{began: time.Now()}
 	for i, s := range shards {
 		if err := fits(ctx, o, l, shards[i:i+1], false); err != nil { // others may have taken the room
 			return err
@@ -103,17 +103,17 @@ func (o *remoteReplica) copyAll(ctx context.Context, l *link, shards []*shard.Ha
 		if o.filling.Store(new(st)); i == 0 {
 			o.p.o.Logger.Info("a partner is given copies of shards", "partner", o.member.Name, "shards", len(shards), "keys", st.left)
 		}
-		if err := standby.Fill(ctx, s, l.log, l, o.p.o.Load); err != nil && !errors.Is(err, shard.ErrGone) {
+		if err := standby.FullSync(ctx, s, l.log, l, o.p.o.Load); err != nil && !errors.Is(err, shard.ErrGone) {
 			return err
 		}
-		o.p.filled.Add(1)
+		o.p.fullSyncs.Add(1)
 		st.keys, st.took = st.keys+s.Engine.Keys.Load(), time.Since(st.began)
 	}
 	return nil
 }
 
 // Fills tells how far partners are being filled. Within a shard that is an estimate, by the pace of those before.
-func (p *Partners) Fills() (all []cluster.Move) {
+func (p *Partners) SyncProgress() (all []cluster.Move) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, one := range p.theirs { // the order has no effect

@@ -110,7 +110,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {
 			continue
 		}
-		if _, err := o.fill(ctx, l); err != nil {
+		if _, err := o.fullSync(ctx, l); err != nil {
 			return err
 		}
 		if err := saved(ctx, o, l, func() bool { return len(lentBy(o.p.o.Where.Load(), o.at.Member)) > 0 }); err != nil {

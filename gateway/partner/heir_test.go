@@ -42,7 +42,7 @@ func newTrio(t *testing.T, behind int) *trio {
 	links := []*link{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
 	for _, l := range links {
 		for _, s := range r.node.Shards {
-			if err := standby.Fill(t.Context(), s, l.log, l, nil); err != nil {
+			if err := standby.FullSync(t.Context(), s, l.log, l, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -26,21 +26,21 @@ type remoteReplica struct {
 	news    chan struct{} // has an element if the directory has changed
 	gifts   chan gift
 	state   atomic.Int32
-	link    atomic.Pointer[link]      // nil: there is none
-	has     atomic.Pointer[has]       // what it has, once it is in sync
-	had     atomic.Uint64             // up to where it had the log when its last link ended, 0: there was none
-	filling atomic.Pointer[fillState] // nil: no shard is being copied
-	heard   uint64                    // how many bytes it had acknowledged at the last tick
-	unheard int                       // for how many ticks it has not answered; p.mu guards both
-	cramped bool                      // the log has said that it has no room
+	link    atomic.Pointer[link]         // nil: there is none
+	has     atomic.Pointer[has]          // what it has, once it is in sync
+	had     atomic.Uint64                // up to where it had the log when its last link ended, 0: there was none
+	filling atomic.Pointer[syncProgress] // nil: no shard is being copied
+	heard   uint64                       // how many bytes it had acknowledged at the last tick
+	unheard int                          // for how many ticks it has not answered; p.mu guards both
+	cramped bool                         // the log has said that it has no room
 }
 
 // States of a partner.
 const (
-	idle     int32 = iota // it gets nothing just now
-	dialling              // it is called, or has not taken the last call
-	filling               // it gets copies of the shards
-	inSync                // it has everything, and the catalog knows
+	idle         int32 = iota // it gets nothing just now
+	dialling                  // it is called, or has not taken the last call
+	stateSyncing              // it gets copies of the shards
+	inSync                    // it has everything, and the catalog knows
 )
 
 const (
@@ -195,7 +195,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 // does not any more.
 func (o *remoteReplica) keep(ctx context.Context, l *link) (added bool, err error) {
 	began := time.Now()
-	o.state.Store(filling)
+	o.state.Store(stateSyncing)
 	added, err = o.join(ctx, l)
 	if err == nil {
 		o.state.Store(inSync)
@@ -204,7 +204,7 @@ func (o *remoteReplica) keep(ctx context.Context, l *link) (added bool, err erro
 		o.p.choose(o.p.o.Where.Load()) // others may not be needed any more
 		err = o.follow(ctx, l)
 	}
-	o.state.Store(filling)
+	o.state.Store(stateSyncing)
 	if added {
 		o.leave(ctx, l, err)
 	}
@@ -232,7 +232,7 @@ func (o *remoteReplica) leave(ctx context.Context, l *link, why error) {
 // join gives the partner what it lacks, and has the catalog count it. added tells that the catalog may do so.
 func (o *remoteReplica) join(ctx context.Context, l *link) (added bool, err error) {
 	for {
-		has, err := o.fill(ctx, l)
+		has, err := o.fullSync(ctx, l)
 		if err != nil {
 			return added, err
 		}
@@ -326,7 +326,7 @@ func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil
 	}
-	h, err := o.fill(ctx, l)
+	h, err := o.fullSync(ctx, l)
 	if errors.Is(err, errFull) { // it keeps the shards that it has
 		o.warnFull()
 		return nil

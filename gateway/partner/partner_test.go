@@ -348,7 +348,7 @@ func TestLinksGoOn(t *testing.T) {
 			before := p.owner.Stats()
 			p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load().fail(net.ErrClosed)
 			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
-			if now := p.owner.Stats(); now.Filled != shards || now.Lapsed != 0 {
+			if now := p.owner.Stats(); now.FullSyncs != shards || now.Lapsed != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
 			}
 		}

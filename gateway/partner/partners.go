@@ -85,16 +85,16 @@ type Partners struct {
 
 // tally counts how copies came to what they have.
 type tally struct {
-	filled  atomic.Uint64 // shards of this node that were copied to a partner
-	adopted atomic.Uint64 // copies that began with what this node had as their owner
-	resumed atomic.Uint64 // links that went on from where a partner was
-	lapsed  atomic.Uint64 // links that could not
-	read    atomic.Uint64 // see Peek
+	fullSyncs atomic.Uint64 // shards of this node that were copied to a partner
+	adopted   atomic.Uint64 // copies that began with what this node had as their owner
+	resumed   atomic.Uint64 // links that went on from where a partner was
+	lapsed    atomic.Uint64 // links that could not
+	read      atomic.Uint64 // see Peek
 }
 
 // Stats returns the present figures.
 func (t *tally) Stats() session.ReplicationStats {
-	return session.ReplicationStats{Filled: t.filled.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
+	return session.ReplicationStats{FullSyncs: t.fullSyncs.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
 }
 
 // New returns Partners that have no links yet.

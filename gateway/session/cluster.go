@@ -47,11 +47,11 @@ type ReplicationStats struct {
 	// Sent and Unsent are keys of the copies that are being made for partners.
 	Sent, Unsent int64
 
-	Filled  uint64 // shards of this node that were copied to a partner
-	Adopted uint64 // copies that began with what this node had when it was their owner
-	Resumed uint64 // links that have gone on from where a partner was
-	Lapsed  uint64 // links that could not, as the log was not there any more
-	Read    uint64 // commands that were answered from a copy
+	FullSyncs uint64 // shards of this node that were copied to a partner
+	Adopted   uint64 // copies that began with what this node had when it was their owner
+	Resumed   uint64 // links that have gone on from where a partner was
+	Lapsed    uint64 // links that could not, as the log was not there any more
+	Read      uint64 // commands that were answered from a copy
 	// Marked: there is a moment to which all nodes go back after a loss of power.
 	Marked bool
 }
@@ -214,10 +214,10 @@ type Holding struct {
 	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
 	Rests bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
-	InSync   []directory.Number `json:"copied_by"`
-	FilledAt []directory.Number `json:"filled_at"`
+	InSync  []directory.Number `json:"copied_by"`
+	Syncing []directory.Number `json:"filled_at"`
 	// FilledUntil is about when those will have all, 0: that is not known.
-	FilledUntil int64 `json:"filled_until"`
+	SyncETA int64 `json:"filled_until"`
 	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
 	StoredAt directory.Number `json:"stored_at"`
 	// StaleAt is the node whose stale replica is promoted if this node's data is given up, or 0 if there is none.
@@ -321,7 +321,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			StreamPort: m.StreamPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
 		}
-		st.Nodes[i].InSync, st.Nodes[i].FilledAt = replicasOf(d, m)
+		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
 			if by := d.Member(c.Member); by != nil && by.State != directory.Down {
 				st.Nodes[i].StaleAt = by.Number
@@ -336,25 +336,25 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func replicasOf(d *directory.Directory, m *directory.Member) (has, filled []directory.Number) {
-	has, filled = []directory.Number{}, []directory.Number{}
+func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []directory.Number) {
+	has, syncing = []directory.Number{}, []directory.Number{}
 	for _, c := range d.InSync(m.Number) {
 		has = append(has, c.Number)
 	}
 	if m.State == directory.Down || m.Resting {
-		return has, filled
+		return has, syncing
 	}
 	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
-		if !slices.Contains(has, n) && fills(d, m, d.Member(n)) {
-			filled = append(filled, n)
+		if !slices.Contains(has, n) && needsFullSync(d, m, d.Member(n)) {
+			syncing = append(syncing, n)
 		}
 	}
-	return has, filled
+	return has, syncing
 }
 
 // fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
 // to its lender only.
-func fills(d *directory.Directory, m, replica *directory.Member) bool {
+func needsFullSync(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
 		return a.Primary == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
 	}

@@ -22,11 +22,11 @@ const undecidedPause = 5 * time.Millisecond
 
 // fillRest is the Rest of a fill. It is longer than usual: the standby has half as much again to do with a chunk as the owner, and has
 // clients too.
-const fillRest = 20
+const fullSyncPauseFactor = 20
 
 // Fill copies a shard of this node to a standby, while it serves. The standby gets the records of log by the same link.
 // load is that of shard.Copy. The error may be shard.ErrGone, or one of ctx or the link.
-func Fill(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, load func() uint64) error {
+func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, load func() uint64) error {
 	from := log.From()
 	for done := false; !done; {
 		var begin []byte
@@ -42,7 +42,7 @@ func Fill(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, 
 			return err
 		}
 		var buf []byte
-		err := h.Copy(ctx, shard.Copy{Load: load, Rest: fillRest, Write: func(ops []byte) error {
+		err := h.Copy(ctx, shard.Copy{Load: load, Rest: fullSyncPauseFactor, Write: func(ops []byte) error {
 			buf = Data(buf[:0], h.Index, ops)
 			return to.Send(buf)
 		}, Exact: func(e *engine.Engine, rest []byte, at shard.Point) {

@@ -97,7 +97,7 @@ func TestStandby(t *testing.T) {
 		}
 		for _, h := range n.Shards {
 			work(100)
-			if err := standby.Fill(t.Context(), h, reader, l, load); err != nil {
+			if err := standby.FullSync(t.Context(), h, reader, l, load); err != nil {
 				t.Fatal(err)
 			}
 		}
