@@ -75,7 +75,7 @@ func (p *power) recall() {
 	defer p.s.mu.Unlock()
 	d := p.g.Node.Env.Where.Load()
 	for i, a := range d.Assignments {
-		if was, ok := p.s.found.Parted[i]; ok && a.Lender == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
+		if was, ok := p.s.found.Parted[i]; ok && a.PreferredPrimary == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
 			p.s.replication.Keep(i, was.Epoch, was.KS)
 			delete(p.s.found.Parted, i)
 		}
@@ -179,12 +179,12 @@ func (p *power) close() error {
 }
 
 // Restart implements cluster.Disk.
-func (s *storage) Restart() catalog.Restart {
+func (s *storage) RestartInfo() catalog.RestartInfo {
 	text, _ := os.ReadFile(filepath.Join(s.dir, closedFile)) // without it no process is known to have closed its log
 	closed, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return catalog.Restart{Stored: partner.Stored(filepath.Join(s.dir, replicasDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
+	return catalog.RestartInfo{Stored: partner.Stored(filepath.Join(s.dir, replicasDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
 }
 
 // Handed implements cluster.Disk.

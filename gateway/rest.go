@@ -13,32 +13,32 @@ import (
 // go to a partner without copying, and come back when it is started again.
 
 // errRests: the node has handed over its shards, and is a member still.
-var errRests = errors.New("the node rests")
+var errGracefulRestart = errors.New("the node rests")
 
 const (
 	// restPatience is how long a node that is to rest waits for a partner that has copies of all of its shards.
-	restPatience = 10 * time.Second
+	switchoverTimeout = 10 * time.Second
 	// heirPatience is how long it waits before that to take over from a node that has failed, whose keys would else wait for one of the two.
 	pendingFailoverTimeout = 5 * time.Second
 	// lendAgain is after what time shards are offered again that a saga has held.
-	lendAgain = 20 * time.Millisecond
+	switchoverRetryDelay = 20 * time.Millisecond
 )
 
 // rest hands over the node's shards, says goodbye to its clients, and returns errRests; cluster.ErrKept, if no other node stays. After
 // another error the node is as before, but for shards that it has lent.
-func (s *shutdown) rest(ctx context.Context, m *member) error {
+func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	p := s.g.storage.replication
 	if d := m.Directory(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}
-	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Resting {
+	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Restarting {
 		return errors.New("the node was drained, so it leaves for good")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	patience := time.AfterFunc(restPatience, func() { cancel(context.DeadlineExceeded) })
+	patience := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer patience.Stop()
-	if err := m.Cluster.Rest(ctx); errors.Is(err, cluster.ErrNobodyStays) {
+	if err := m.Cluster.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNobodyStays) {
 		return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
 	} else if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		}
 		err := errors.New("other nodes are to have shards back first")
 		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
-			patience.Reset(restPatience)
+			patience.Reset(switchoverTimeout)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {
 			if err = p.Give(ctx, 0, own, true); err == nil {
@@ -63,12 +63,12 @@ func (s *shutdown) rest(ctx context.Context, m *member) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(lendAgain):
+		case <-time.After(switchoverRetryDelay):
 		}
 	}
 	s.g.refuseClients()
 	s.g.Server.Dismiss()
-	return errors.Join(errRests, m.Cluster.AnnounceShutdown())
+	return errors.Join(errGracefulRestart, m.Cluster.AnnounceShutdown())
 }
 
 // mine returns the shards that are this node's, and how many others it has that are to go back.
@@ -76,7 +76,7 @@ func mine(d *directory.Directory) (own []int, lent int) {
 	for i, a := range d.Assignments {
 		switch {
 		case a.Primary != d.Self:
-		case a.Lender != 0:
+		case a.PreferredPrimary != 0:
 			lent++
 		default:
 			own = append(own, i)

@@ -264,7 +264,7 @@ func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int
 	saves = saves && s.g.storage.dir == ""
 	if err = catalog.NobodyLeft; m != nil {
 		shards = m.Owned()
-		if err = s.rest(ctx, m); !errors.Is(err, errRests) && !errors.Is(err, cluster.ErrKept) {
+		if err = s.prepareRestart(ctx, m); !errors.Is(err, errGracefulRestart) && !errors.Is(err, cluster.ErrKept) {
 			err = s.leave(ctx, m, saves)
 		}
 	}
@@ -297,7 +297,7 @@ func (s *shutdown) goesOn(ctx context.Context, h *handover, shards int, err erro
 		return false
 	case err == nil:
 		s.tell("Handed %s to the other nodes: nothing was lost.", count(int64(shards), "shard"))
-	case errors.Is(err, errRests):
+	case errors.Is(err, errGracefulRestart):
 		s.tell("Handed %s to the other nodes, until this one is started again: nothing was lost.", count(int64(shards), "shard"))
 	case errors.Is(err, cluster.ErrKept):
 		s.tell("What this node has is on its disk (%s), and is served again when it is started again.", count(s.g.keys(), "key"))

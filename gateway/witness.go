@@ -19,12 +19,12 @@ var errWitness = errors.New("a witness has no keys")
 // bow ends a witness's part in the cluster. With a --dir it stays a member. There is nothing that could be lost, so it ends also if
 // nobody answers.
 func (s *shutdown) bow(asked context.Context, m *member) error {
-	ctx, cancel := context.WithTimeout(asked, restPatience)
+	ctx, cancel := context.WithTimeout(asked, switchoverTimeout)
 	defer cancel()
 	var err error
 	if s.g.member.dir == "" {
 		err = m.Leave(ctx, false)
-	} else if err = m.Cluster.Rest(ctx); asked.Err() == nil {
+	} else if err = m.Cluster.BeginGracefulRestart(ctx); asked.Err() == nil {
 		err = errors.Join(err, m.Cluster.AnnounceShutdown())
 	}
 	if asked.Err() != nil {

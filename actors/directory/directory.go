@@ -116,8 +116,8 @@ func (m *Member) HasStaleReplica(by *Member) bool {
 type Standing struct {
 	State State
 	// Resting: its process is ending or has ended, and another one comes soon, with the same disk. So others keep its place.
-	Resting bool
-	Since   int64 // Unix milliseconds
+	Restarting bool
+	Since      int64 // Unix milliseconds
 	// StoredAt is the member whose disk has all of the log of this one's process, though the process that got it has ended; 0: none.
 	StoredAt Number
 	// Rewind is the position at which the log of its process is to be cut off, as the cluster has lost its power; 0: nowhere.
@@ -164,7 +164,7 @@ type Assignment struct {
 	// Holders are the copies that have a Bare shard all the same, and zero values.
 	Holders [MaxReplicationFactor - 1]Process
 	// Lender is the member that has lent the shard for the time of its rest, 0: none has.
-	Lender Number
+	PreferredPrimary Number
 	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
 	Why uint8
 }

@@ -18,7 +18,7 @@ const (
 	// stuckOneIn is how seldom it carries out nothing at all while it is slow, as with one very large frame.
 	stuckOneIn = 3
 	// heldUp is how often a partner is so when its owner crashes or hands shards over: for up to heirMost and giftMost milliseconds.
-	heldUp, maxFailoverStall, giftMost = 0.5, 4500, 500
+	heldUp, maxFailoverStall, maxSwitchoverStall = 0.5, 4500, 500
 )
 
 // strain is what a node lacks for its copies.

@@ -244,7 +244,7 @@ func (c *agreement) join(p *process) {
 			catalog.Keep(e, []directory.Kept{{Shard: i, Epoch: kept.Epoch, Move: kept.Move}})
 		}
 	}
-	catalog.Restart{Boot: n.boot, Rewound: n.rewound}.AddTo(e)
+	catalog.RestartInfo{Boot: n.boot, Rewound: n.rewound}.AddTo(e)
 	first := c.state.Before(e, c.view())
 	switch {
 	case first.GetRewind() == nil && c.state.MustAwaitPeers(e, c.view()):

@@ -27,7 +27,7 @@ type replicationState struct {
 	cut       *uint64               // where its log ends for good, nil: nobody has taken that over
 	late      []lateCommit
 	promotion promotion
-	lending
+	switchoverState
 	handed map[int]*disk.Memory // by shard: the log of who has handed it over
 }
 

@@ -186,7 +186,7 @@ func (s *storage) has(shard int, assigned *directory.Assignment) bool {
 func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	p := s.p
 	if assigned.HandedOver() && p.w.o.Whole {
-		return s.takeGift(assigned)
+		return s.openAfterSwitchover(assigned)
 	}
 	if assigned.HandedOver() {
 		return s.takeHanded(assigned)

@@ -16,7 +16,7 @@ import (
 
 const (
 	// restPatience is how long a node tries to lend its shards.
-	restPatience = 10000
+	restartTimeout = 10000
 	// replaceAfter is for how many seconds a node that rests is waited for: some come later.
 	replaceAfter = "2"
 	// mishaps is how often something befalls one of the two nodes of an exchange, within mishapMost milliseconds.
@@ -24,17 +24,17 @@ const (
 )
 
 // lending is a process's part in planned stops.
-type lending struct {
+type switchoverState struct {
 	restsSince int64                // 0: it is not to end
 	askAt      int64                // when it may propose that again
 	mishap     bool                 // something has befallen an exchange of its own
-	gift       *gift                // nil: no exchange is under way
+	switchover *switchover          // nil: no exchange is under way
 	gifts      map[int]replay.Shard // that it was handed, until they open
 	parted     map[int]replay.Shard // what it had of shards that it has handed over
 }
 
 // gift is an exchange of roles, at the process that gives.
-type gift struct {
+type switchover struct {
 	to     *replicaSender
 	shards []directory.Kept
 	lent   bool
@@ -64,19 +64,19 @@ func (w *World) beginGracefulRestart() {
 // tendRest is the tick of a process's planned stop, and of its exchange.
 func (p *process) tickGracefulRestart() {
 	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
-	own, over := lentBy(d, 0), w.now-p.restsSince > restPatience
+	own, over := lentBy(d, 0), w.now-p.restsSince > restartTimeout
 	switch {
 	case p.promotion.resume != nil:
-	case p.gift != nil:
-		p.gift.tick(p)
+	case p.switchover != nil:
+		p.switchover.tick(p)
 	case p.restsSince == 0:
 		p.switchBack()
-	case over && !d.Me().Resting:
+	case over && !d.Me().Restarting:
 		p.restsSince = 0
-	case over || !d.Me().Resting:
+	case over || !d.Me().Restarting:
 		if w.now >= p.askAt {
 			p.askAt = w.now + askAgain
-			c.propose(p, catalog.NewRest(c.known(p, p.number), over, p.clock()), nil)
+			c.propose(p, catalog.NewGracefulRestart(c.known(p, p.number), over, p.clock()), nil)
 		}
 	case c.leader.p == p && w.o.Nodes > 2:
 	case len(own) > 0:
@@ -98,9 +98,9 @@ func (p *process) mayStop() bool {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: this node's own.
-func lentBy(d *directory.Directory, lender directory.Number) (all []directory.Kept) {
+func lentBy(d *directory.Directory, preferred directory.Number) (all []directory.Kept) {
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.Lender == lender {
+		if a.Primary == d.Self && a.PreferredPrimary == preferred {
 			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
 		}
 	}
@@ -125,7 +125,7 @@ func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 
 // gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
 func (o *replicaSender) gets(a *directory.Assignment) bool {
-	return a.Lender == o.at.Member || (a.Lender == 0 || !a.Bare) && !o.guest
+	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.Bare) && !o.guest
 }
 
 // giveBack gives shards back to a member that has lent them, once it has copies of them.
@@ -149,8 +149,8 @@ func has(epochs map[int]uint64, shards []directory.Kept) bool {
 func (o *replicaSender) startSwitchover(shards []directory.Kept, lent bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
-	p.gift = &gift{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}
-	p.gift.each(p, engine.ForNode.Seal)
+	p.switchover = &switchover{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}
+	p.switchover.each(p, engine.ForNode.Seal)
 	if p.mishap || !w.chance(mishaps) {
 		return
 	}
@@ -169,7 +169,7 @@ func (o *replicaSender) startSwitchover(shards []directory.Kept, lent bool) {
 }
 
 // each has the shards do something.
-func (g *gift) each(p *process, f func(*engine.Engine)) {
+func (g *switchover) each(p *process, f func(*engine.Engine)) {
 	for _, k := range g.shards {
 		s := p.shard(k.Shard)
 		s.take(func() { f(s.engine) })
@@ -177,13 +177,13 @@ func (g *gift) each(p *process, f func(*engine.Engine)) {
 }
 
 // tick does the next step of the exchange.
-func (g *gift) tick(p *process) {
+func (g *switchover) tick(p *process) {
 	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
 	moved := func(k directory.Kept) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
 	unsealed := func(k directory.Kept) bool { return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed() }
 	switch {
 	case slices.ContainsFunc(g.shards, moved), g.over != 0 && d.Epoch >= g.over, g.step < proposing && (w.now > g.until || g.to.leaves):
-		if p.gift = nil; g.step == recalling {
+		if p.switchover = nil; g.step == recalling {
 			w.Stats.Recalled++
 		}
 		g.each(p, engine.ForNode.Unseal)
@@ -197,7 +197,7 @@ func (g *gift) tick(p *process) {
 		})
 	case g.step == agreed && p.log.Safe() >= g.safe:
 		g.step, g.until = proposing, 0
-		p.stallReplicas(giftMost)
+		p.stallReplicas(maxSwitchoverStall)
 		g.tick(p)
 	case g.step == proposing && w.now >= g.until && g.until != 0: // the outcome is unknown, or it was refused
 		g.step = recalling
@@ -238,7 +238,7 @@ func (p *process) applySwitchovers(before, d *directory.Directory) {
 		case a.Primary == p.number:
 			r := p.replicas[p.w.arbiter.run[a.PromotedFrom]]
 			if r.busy() {
-				if r.awaitApplied(&p.w.Stats.LateGifts); p.dead {
+				if r.awaitApplied(&p.w.Stats.LateSwitchovers); p.dead {
 					return
 				}
 			}
@@ -265,7 +265,7 @@ func keep(in *map[int]replay.Shard, n int, s replay.Shard) {
 }
 
 // former is that of replay.Replay, but does not wait for the directory.
-func (l *lending) former(w *World) func(int, uint64) *keyspace.Keyspace {
+func (l *switchoverState) former(w *World) func(int, uint64) *keyspace.Keyspace {
 	return func(n int, epoch uint64) *keyspace.Keyspace {
 		was := l.parted[n]
 		if was.KS == nil || was.Epoch != epoch {
@@ -278,7 +278,7 @@ func (l *lending) former(w *World) func(int, uint64) *keyspace.Keyspace {
 }
 
 // free frees the data that nobody has taken.
-func (l *lending) free() {
+func (l *switchoverState) free() {
 	for _, all := range []*map[int]replay.Shard{&l.gifts, &l.parted} {
 		for n := range *all { // the order has no effect
 			keep(all, n, replay.Shard{})
@@ -298,14 +298,14 @@ func awaits(p, from *process) bool {
 }
 
 // takeGift opens a shard with what was taken out of the copy of the process that has handed it over.
-func (s *shardNode) takeGift(assigned *directory.Assignment) bool {
+func (s *shardNode) openAfterSwitchover(assigned *directory.Assignment) bool {
 	p := s.p
 	got := p.gifts[s.index]
 	if got.KS == nil || got.Epoch != assigned.Epoch-1 {
 		p.w.fail("shard %d is handed over for the epoch %d, and the copy has it under %d", s.index, assigned.Epoch, got.Epoch)
 		return false
 	}
-	if delete(p.gifts, s.index); assigned.Lender != 0 {
+	if delete(p.gifts, s.index); assigned.PreferredPrimary != 0 {
 		p.w.Stats.Lent++
 	} else {
 		p.w.Stats.Returned++

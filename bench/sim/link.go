@@ -246,12 +246,12 @@ func (w *World) fullyReplicated() bool {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
-		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Resting || p.gift != nil || !inRing(d, &m) ||
+		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Restarting || p.switchover != nil || !inRing(d, &m) ||
 			slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && (!o.inSync || o.silent()) }) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool {
-		return a.Bare && a.PromotedFrom != 0 || a.Lender != 0
+		return a.Bare && a.PromotedFrom != 0 || a.PreferredPrimary != 0
 	})
 }

@@ -20,7 +20,7 @@ var memberKinds = []worldKind{
 		if seed%2 == 1 {
 			f = anything
 		}
-		f.Rest = 0.3
+		f.GracefulRestart = 0.3
 		o := whole(f)(seed)
 		if seed%12 == 0 { // calls that overlap, of which groups are made
 			o.Think, o.Calls = 20, 100
@@ -39,7 +39,7 @@ var memberKinds = []worldKind{
 	{"behind", 6, "Queued Choked Outrun LateAnswers LateHeirs LateGifts Takeovers Fills Lent Returned Moved", func(seed uint64) Options {
 		f := Faults{Members: Members{Behind: 0.1}, Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}
 		if seed%2 == 1 {
-			f.Crash, f.Rest = 0, 0.3
+			f.Crash, f.GracefulRestart = 0, 0.3
 		}
 		return whole(f)(seed)
 	}},
@@ -58,7 +58,7 @@ var memberKinds = []worldKind{
 			case 0:
 				return crowd(three(f))(seed)
 			case 1:
-				f.Rest = 0.3
+				f.GracefulRestart = 0.3
 			case 2:
 				f.Jump, f.Full = 0.02, 0.005
 			}

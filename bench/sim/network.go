@@ -114,7 +114,7 @@ func (w *World) strike() {
 	if w.chance(f.Move) {
 		w.arbiter.move()
 	}
-	if w.chance(f.Rest) {
+	if w.chance(f.GracefulRestart) {
 		w.gracefulRestart()
 	}
 	if w.chance(f.Blackout) {

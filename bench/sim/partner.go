@@ -72,7 +72,7 @@ func (p *process) tickReplication() {
 		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.Dispensable(d, m, ready); {
 		case m.Process != o.at.Process: // the catalog has dropped it with its process
 			o.end()
-		case p.gift != nil && p.gift.to == o && p.gift.step >= proposing: // one entry about it at a time
+		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
 		case o.leaves || o.silent() || m.State == directory.Down || unwanted:
 			o.leave()
 		default:

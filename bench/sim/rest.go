@@ -39,15 +39,15 @@ func (w *World) gracefulRestart() {
 	d := &w.arbiter.d
 	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
 	to := d.Member(x.from.number).InSync[0].Member
-	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Lender != 0 && a.Lender != a.Primary }); i >= 0 {
-		x.from, to, x.lent = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].Lender, false
+	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
+		x.from, to, x.lent = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
 	}
 	if to == 0 || !x.from.node.mayFail() {
 		return
 	}
 	x.to, x.epochs = w.nodes[to].p, make([]uint64, len(d.Assignments))
 	for i, a := range d.Assignments {
-		if a.Primary == x.from.number && (x.lent || a.Lender == to) {
+		if a.Primary == x.from.number && (x.lent || a.PreferredPrimary == to) {
 			x.epochs[i] = a.Epoch
 		}
 	}
@@ -106,7 +106,7 @@ func (x *exchange) commit() {
 		}
 		a := directory.Assignment{Primary: x.to.number, Epoch: epoch + 1, Since: epoch + 1, PromotedFrom: m.Process}
 		if x.lent {
-			a.Lender = p.number
+			a.PreferredPrimary = p.number
 			w.Stats.Lent++
 		} else {
 			w.Stats.Returned++

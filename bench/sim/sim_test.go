@@ -64,9 +64,9 @@ var worldKinds = slices.Concat([]worldKind{
 	{"all copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
 		with(cluster(anything), func(o *Options) { o.Replicated = true })},
 	{"rests", 6, "Lent Returned Restarts Takeovers Blocked Groups Workspaces",
-		with(cluster(Faults{Rest: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
+		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
 	{"all rests", 6, "Lent Restarts Takeovers Revived Moved Groups Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Replicated, o.Faults.Rest = true, 0.3 })},
+		with(cluster(anything), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.Brief, o.Think = true, 20

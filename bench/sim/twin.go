@@ -71,7 +71,7 @@ func (p *process) isolated() bool { return p.w.now < p.node.apartUntil }
 func (p *process) lastEnded() uint64 {
 	n, c := p.node, p.w.arbiter.real
 	switch {
-	case p.w.now-n.started < catalog.RestartTime:
+	case p.w.now-n.started < catalog.MinRestartTime:
 	case p.incarnation != n.beside:
 		if p.incarnation%2 == 0 { // others do not know that the last process has ended
 			return p.incarnation - 1

@@ -19,8 +19,8 @@ type Faults struct {
 	Lag                float64 // of a directory on its way to a node, up to 2 s
 	// What befalls nodes, each as the probability in a faultTick: a cut of links that
 	// heals, a pause of a whole process, its crash, a move of a shard, a planned stop.
-	Cut, Pause, Crash, Move, Rest float64
-	Skew                          int64 // how far clocks are off at most, milliseconds
+	Cut, Pause, Crash, Move, GracefulRestart float64
+	Skew                                     int64 // how far clocks are off at most, milliseconds
 	// SetBack makes the clock of a node whose process starts again show what it did at the
 	// start before.
 	SetBack bool
@@ -196,7 +196,7 @@ type Membership struct {
 
 // Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
 // The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
-type Lags struct{ Queued, Choked, Outrun, LateAnswers, LatePromotions, LateHolders, LateGifts int }
+type Lags struct{ Queued, Choked, Outrun, LateAnswers, LatePromotions, LateHolders, LateSwitchovers int }
 
 // Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
 // begun for lack of room, and those that were given up for that.

@@ -89,7 +89,7 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if n.Stall != "" {
 			state += ", " + p.style.Bad("stalled")
 		}
-		if n.Rests {
+		if n.Restarting {
 			state += ", keeps its place"
 		}
 		if n.Witness {

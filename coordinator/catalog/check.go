@@ -94,8 +94,8 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
 		case p.PromotedFrom != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.PromotedFrom }) != nil:
 			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.PromotedFrom)
-		case p.Lender == p.Primary || p.Lender != 0 && s.ByNumber(p.Lender) == nil:
-			return fmt.Errorf("shard %d: %d has lent it", i, p.Lender)
+		case p.PreferredPrimary == p.Primary || p.PreferredPrimary != 0 && s.ByNumber(p.PreferredPrimary) == nil:
+			return fmt.Errorf("shard %d: %d has lent it", i, p.PreferredPrimary)
 		case p.Since > p.Epoch || p.Brought > s.applied:
 			return fmt.Errorf("shard %d: where its data comes from makes no sense", i)
 		case p.To == 0 && p.MoveID == 0:

@@ -154,7 +154,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	}
 	actions = append(actions, c.farewells(s, v)...)
 	actions = append(actions, failoverActions(s, v)...)
-	actions = append(actions, c.rests(s, v)...)
+	actions = append(actions, c.restartActions(s, v)...)
 	actions = append(actions, raises(s, v)...)
 	actions = append(actions, c.aborts(s, v)...)
 	actions = append(actions, c.begins(s, v)...)

@@ -9,7 +9,7 @@ import (
 
 // exchange hands over what a process that rests has, and gives back what others have lent it, as partner.Partners does.
 func (w *clusterWorld) exchange(p *process, m *Member) {
-	if p.rests != 0 && (w.now > p.rests || w.s.Owned(m.Number) == 0 && m.Resting) && w.bears(p) {
+	if p.rests != 0 && (w.now > p.rests || w.s.Owned(m.Number) == 0 && m.Restarting) && w.bears(p) {
 		if p.up = false; w.now > quietFrom {
 			w.restart(p)
 		}
@@ -17,19 +17,19 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 	}
 	for i := range w.s.Shards() { // back to whom they belong
 		now := w.s.Assignment(i)
-		lender := w.s.ByNumber(now.Lender)
+		lender := w.s.ByNumber(now.PreferredPrimary)
 		if now.Primary == m.Number && lender != nil && lender.State == directory.Up {
-			if to := w.of(now.Lender); to != nil && w.now >= to.asleep {
+			if to := w.of(now.PreferredPrimary); to != nil && w.now >= to.asleep {
 				w.hand(p, m, to, []int{i}, false)
 			}
 		}
 	}
-	if !m.Resting {
+	if !m.Restarting {
 		return
 	}
 	var own []int
 	for i := range w.s.Shards() {
-		if now := w.s.Assignment(i); now.Primary == m.Number && now.Lender == 0 {
+		if now := w.s.Assignment(i); now.Primary == m.Number && now.PreferredPrimary == 0 {
 			own = append(own, i)
 		}
 	}

@@ -363,7 +363,7 @@ func (w *clusterWorld) happen() {
 	case 7:
 		if p.up && m != nil && w.leader != nil && p.disk != 0 && w.rng.IntN(2) == 0 {
 			p.rests = w.now + 3000
-			w.ask(NewRest(m, false, w.now), nil)
+			w.ask(NewGracefulRestart(m, false, w.now), nil)
 		} else if p.up && m != nil && w.leader != nil {
 			w.apply(NewLeaving(p.m.ID, w.now))
 			p.m.Leaving = m.Leaving

@@ -224,8 +224,8 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 		if p.Primary != dead.Number {
 			continue
 		}
-		if p.Primary = promoted.Number; p.Lender == promoted.Number {
-			p.Lender = 0
+		if p.Primary = promoted.Number; p.PreferredPrimary == promoted.Number {
+			p.PreferredPrimary = 0
 		}
 		p.Epoch++
 		switch p.PromotedFrom = dead.Process; {

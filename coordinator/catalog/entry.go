@@ -130,7 +130,7 @@ func (s *State) placeable() []placement.Member {
 	for i := range s.members {
 		m := &s.members[i]
 		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State}
-		if m.Resting { // it hands its shards over by itself
+		if m.Restarting { // it hands its shards over by itself
 			p.State = directory.Down
 		}
 		if !m.Witness {

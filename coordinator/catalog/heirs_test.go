@@ -41,11 +41,11 @@ func TestTakeOvers(t *testing.T) {
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "the only one leaves", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Resting = true }},
+		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Restarting = true }},
 		{name: "the only one rests, and has a shard to lend", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
-			change: func(s *State) { s.ByID(id("b")).Resting, s.shards[1].Primary = true, 2 }},
+			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
 		{name: "the first rests, and has no shards", copies: "ab ac bc", down: "a", want: "3 takes over from 1, process 1",
-			change: func(s *State) { s.ByID(id("b")).Resting = true }},
+			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
 		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].Bare = true }},
 		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
 	} {
@@ -84,7 +84,7 @@ func TestHeirEndsFirst(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	s.shards[1].Primary = 2
 	copied(t, s, apply, "ab bc")
-	apply(NewRest(s.ByID(id("b")), false, 1))
+	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
 	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).process(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
@@ -102,7 +102,7 @@ func TestHeirEndsFirst(t *testing.T) {
 func TestForgetWhileHeirEnds(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	copied(t, s, apply, "ab ac bc")
-	apply(NewRest(s.ByID(id("b")), false, 1))
+	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	forget, err := s.NewForget(id("a"), nil, 2)
 	if err != nil {
@@ -174,7 +174,7 @@ func TestHandedFirst(t *testing.T) {
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
 		join := NewJoin(someone("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
-		Restart{Stored: []directory.Process{a.Process}}.AddTo(join)
+		RestartInfo{Stored: []directory.Process{a.Process}}.AddTo(join)
 		apply(NewHandOver(a, b.process(), []directory.Kept{{Epoch: 1}}, false))
 		if first, r := s.Before(join, View{}), apply(join); first != nil || r.Refused != HandedFirst {
 			t.Fatalf("first %v, then %+v", first, r)

@@ -13,7 +13,7 @@ const (
 	DownAfter = 2500
 	// RestartTime is the least time between the end of a process and the membership of the next one of its
 	// member. Sagas that take less need not check that their locks are still there.
-	RestartTime = 100
+	MinRestartTime = 100
 	// sentHeartbeats is how many heartbeats may be under way. It is more than are sent in LeaseTime, after which an
 	// acknowledgement is useless.
 	sentHeartbeats = 16

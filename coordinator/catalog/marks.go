@@ -83,7 +83,7 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
 }
 
 // Restart is what a node with a disk knows of the end of its last process.
-type Restart struct {
+type RestartInfo struct {
 	Stored  []directory.Process // whose logs its disk has copies of
 	Boot    uint64              // as in Position
 	Closed  uint64              // incarnation of the last process that made all of its log durable before it ended
@@ -91,7 +91,7 @@ type Restart struct {
 }
 
 // AddTo adds r to a NewJoin.
-func (r Restart) AddTo(join *Entry) {
+func (r RestartInfo) AddTo(join *Entry) {
 	e := join.GetJoin()
 	e.Boot, e.Closed, e.Rewound = r.Boot, r.Closed, r.Rewound
 	for _, p := range r.Stored {
@@ -149,7 +149,7 @@ func (s *State) rollBackToRecoveryPoint() {
 
 // Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
 // which has gone back to the last mark if the member has lost its power, else s.
-func (s *State) AfterRestart(id string, r Restart) *State {
+func (s *State) AfterRestart(id string, r RestartInfo) *State {
 	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{Boot: r.Boot, Closed: r.Closed}) {
 		return s
 	}

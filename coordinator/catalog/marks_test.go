@@ -46,7 +46,7 @@ func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
 	return s, apply
 }
 
-func restart(who string, r Restart) *Entry {
+func restart(who string, r RestartInfo) *Entry {
 	e := NewJoin(someone(who, 2, uint64(who[0])), nil, 2)
 	r.AddTo(e)
 	return e
@@ -56,21 +56,21 @@ func restart(who string, r Restart) *Entry {
 func TestWhenLogsAreCut(t *testing.T) {
 	for _, c := range []struct {
 		name, up, heard string
-		Restart
+		RestartInfo
 		moved, cut, waits bool
 	}{
-		{name: "all have lost their power", Restart: Restart{Boot: 8}, cut: true},
-		{name: "all were killed", Restart: Restart{Boot: 7}},
-		{name: "the log was closed", Restart: Restart{Boot: 8, Closed: 1}},
-		{name: "another one goes on", up: "c", heard: "c", Restart: Restart{Boot: 8}},
-		{name: "another one is silent", up: "c", Restart: Restart{Boot: 8}, waits: true},
-		{name: "a shard has moved since", Restart: Restart{Boot: 8}, moved: true},
+		{name: "all have lost their power", RestartInfo: RestartInfo{Boot: 8}, cut: true},
+		{name: "all were killed", RestartInfo: RestartInfo{Boot: 7}},
+		{name: "the log was closed", RestartInfo: RestartInfo{Boot: 8, Closed: 1}},
+		{name: "another one goes on", up: "c", heard: "c", RestartInfo: RestartInfo{Boot: 8}},
+		{name: "another one is silent", up: "c", RestartInfo: RestartInfo{Boot: 8}, waits: true},
+		{name: "a shard has moved since", RestartInfo: RestartInfo{Boot: 8}, moved: true},
 	} {
 		s, _ := marked(t, c.up)
 		if c.moved {
 			s.shards[0].Epoch++
 		}
-		e, v := restart("b", c.Restart), View{Sign: func(m *Member) (Sign, bool) { return Sign{}, m.ID[:1] == c.heard }}
+		e, v := restart("b", c.RestartInfo), View{Sign: func(m *Member) (Sign, bool) { return Sign{}, m.ID[:1] == c.heard }}
 		if cut := s.Before(e, v).GetRewind() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
 			t.Errorf("%s: cut %v, waits %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
@@ -81,13 +81,13 @@ func TestWhenLogsAreCut(t *testing.T) {
 func TestRewind(t *testing.T) {
 	s, apply := marked(t, "")
 	apply(s.newTruncate())
-	if r := apply(restart("b", Restart{})); r.Refused != RewindFirst || r.Move != 200 {
+	if r := apply(restart("b", RestartInfo{})); r.Refused != RewindFirst || r.Move != 200 {
 		t.Errorf("%+v", r)
 	}
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != RewindFirst || !s.Deposed(id("c"), 1) {
 		t.Errorf("a process that has stood still is back: %+v", r)
 	}
-	if err := apply(restart("b", Restart{Rewound: 200, Stored: []directory.Process{1, 3}})).Err(); err != nil {
+	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.Process{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(failoverActions(s, View{})) > 0 {

@@ -34,7 +34,7 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 // enter sets the member's state from whether it is down and leaving. epoch is that after the present change.
 func (m *Member) enter(down bool, at int64, epoch uint64) {
 	state := directory.Up
-	if m.Leaving || m.Resting {
+	if m.Leaving || m.Restarting {
 		state = directory.Leaving
 	}
 	if down {
@@ -209,7 +209,7 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 // empty makes a shard begin anew under its epoch, and adds it to a loss.
 func (p *shard) empty(loss *directory.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
-	p.Since, p.Brought, p.PromotedFrom, p.Bare, p.Lender = p.Epoch, 0, 0, false, 0
+	p.Since, p.Brought, p.PromotedFrom, p.Bare, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
 	p.Holders = holders{}
 	p.lose(loss.At)
 }

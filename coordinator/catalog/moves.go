@@ -52,7 +52,7 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 		return refuse(UnfitTarget)
 	}
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
-	p.PromotedFrom, p.Lender, p.Bare = 0, 0, false
+	p.PromotedFrom, p.PreferredPrimary, p.Bare = 0, 0, false
 	p.Holders = holders{}
 	p.Epoch++
 	p.Since, p.Brought = p.Epoch, p.MoveID

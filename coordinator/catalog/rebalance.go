@@ -125,8 +125,8 @@ func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
-		if p.Lender != 0 { // it goes back without a move
-			shards[i].Primary, shards[i].Pinned = p.Lender, true
+		if p.PreferredPrimary != 0 { // it goes back without a move
+			shards[i].Primary, shards[i].Pinned = p.PreferredPrimary, true
 		}
 		if p.To == 0 {
 			continue

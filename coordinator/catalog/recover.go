@@ -54,7 +54,7 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 			gone = append(gone, m.ID)
 		}
 		if here(m) && s.mayHaveStopped(m) { // it has not, and may be needed as an heir
-			m.Resting = false
+			m.Restarting = false
 		}
 		m.enter(!here(m), at, s.epoch+1)
 	}

@@ -15,7 +15,7 @@ import (
 
 // NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
 // it any more.
-func NewRest(m *Member, over bool, at int64) *Entry {
+func NewGracefulRestart(m *Member, over bool, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.process().encode(), At: at, Over: over}}}
 }
 
@@ -34,10 +34,10 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
 		return refuse(UnknownMember)
 	case m.Incarnation != e.GetProcess().GetIncarnation(): // 0, if another member has taken over from it
 		return refuse(StaleIncarnation)
-	case m.Resting != e.GetOver():
+	case m.Restarting != e.GetOver():
 		return same()
 	}
-	if m.Resting = !e.GetOver(); !m.Resting && m.State == directory.Down {
+	if m.Restarting = !e.GetOver(); !m.Restarting && m.State == directory.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
 	m.enter(m.State == directory.Down, e.GetAt(), s.epoch+1)
@@ -47,14 +47,14 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
 // ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
 // in time, and lends those shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
-	return m.Resting && s.Owned(m.Number) == 0
+	return m.Restarting && s.Owned(m.Number) == 0
 }
 
 // keepLent makes shards stay where they are that a member has lent.
 func (s *State) clearPreferredPrimary(by directory.Number) {
 	for i := range s.shards {
-		if s.shards[i].Lender == by {
-			s.shards[i].Lender = 0
+		if s.shards[i].PreferredPrimary == by {
+			s.shards[i].PreferredPrimary = 0
 		}
 	}
 }
@@ -87,16 +87,16 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return refuse(StalePlan)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.Takes() || primary.State == directory.Down || e.GetLent() && !primary.Resting:
+	case to == primary || !to.Takes() || primary.State == directory.Down || e.GetLent() && !primary.Restarting:
 		return refuse(UnfitTarget)
 	}
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Primary, p.To, p.MoveID, p.Lender, p.Holders = to.Number, 0, 0, 0, holders{}
+		p.Primary, p.To, p.MoveID, p.PreferredPrimary, p.Holders = to.Number, 0, 0, 0, holders{}
 		p.Since, p.Brought, p.PromotedFrom, p.Bare = p.Epoch, s.applied, primary.Process, true
 		if e.GetLent() {
-			p.Lender = primary.Number
+			p.PreferredPrimary = primary.Number
 		}
 	}
 	return changed()
@@ -115,27 +115,27 @@ func (s *State) replaceAfterSeconds() int64 {
 // are handed on only as one's own, and a member that is to rest needs a partner that is there.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
-	away := func(n directory.Number) bool { return s.ByNumber(n).Resting }
+	away := func(n directory.Number) bool { return s.ByNumber(n).Restarting }
 	stuck := func(o directory.Member) bool {
 		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
 			return false
 		}
 		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
-		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.Lender == m.Number }) ||
-			o.Resting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
+		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.PreferredPrimary == m.Number }) ||
+			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
 	}
 	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
 }
 
 // rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
-func (c *Controller) rests(s *State, v View) (actions []Action) {
+func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
-		if !m.Resting {
+		if !m.Restarting {
 			continue
 		}
 		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
-			actions = append(actions, Propose{NewRest(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
+			actions = append(actions, Propose{NewGracefulRestart(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
 		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {
 			actions = append(actions, Transfer{to})

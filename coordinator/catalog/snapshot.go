@@ -26,7 +26,7 @@ func (s *State) Snapshot() []byte {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
 			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.To), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.Since, Brought: p.Brought,
-			Taken: uint32(p.PromotedFrom), Bare: p.Bare, Home: uint32(p.Lender), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
+			Taken: uint32(p.PromotedFrom), Bare: p.Bare, Home: uint32(p.PreferredPrimary), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -47,7 +47,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.StreamPort), SlotsPort: uint32(m.SlotsPort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
-		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Resting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
 	}
 	e.Copies, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
@@ -90,7 +90,7 @@ func (s *State) Restore(data []byte) error {
 		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxProcess {
 			return errors.New("restore catalog: a member makes no sense")
 		}
-		m.Number, m.Leaving, m.Resting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
+		m.Number, m.Leaving, m.Restarting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
 		m.turned, m.Process, m.inSyncVersion = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
 		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
@@ -139,7 +139,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
 			Primary: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
-			PromotedFrom: directory.Process(v.GetTaken()), Bare: v.GetBare(), Lender: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
+			PromotedFrom: directory.Process(v.GetTaken()), Bare: v.GetBare(), PreferredPrimary: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}

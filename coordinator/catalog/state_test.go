@@ -96,7 +96,7 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	case 5:
 		return NewDown(who, s.Term(), nil, 1)
 	case 6, 7:
-		return NewRest(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
+		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
 		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Primary != who.Number })
 		return NewHandOver(who, other.process(), has, rapid.Bool().Draw(t, "lent"))

@@ -175,7 +175,7 @@ func (p *play) entry(command string, a args) *Entry {
 		promoted := p.s.ByID(id(a.word(1)))
 		return NewFailover(&judged, promoted, a.word(2) == "ended", a.keys(), at)
 	case "rest":
-		return NewRest(&judged, a.word(1) == "over", at)
+		return NewGracefulRestart(&judged, a.word(1) == "over", at)
 	case "hand":
 		return NewHandOver(&judged, p.process(a), a.kept(), a.word(2) == "lent")
 	case "nothing":
@@ -264,7 +264,7 @@ func show(s *State) string {
 	for _, m := range s.Members() {
 		fmt.Fprintf(&b, "member %d %s %s since %d inc %d raft %d host %s\n", m.Number, m.ID[:1], m.State, m.Since,
 			m.Incarnation, m.RaftID, m.Host)
-		if m.Resting {
+		if m.Restarting {
 			b.WriteString("  rests\n")
 		}
 		for _, c := range m.InSync {
@@ -292,8 +292,8 @@ func show(s *State) string {
 		if p.Bare {
 			b.WriteString(" bare")
 		}
-		if p.Lender != 0 {
-			fmt.Fprintf(&b, " lent by %d", p.Lender)
+		if p.PreferredPrimary != 0 {
+			fmt.Fprintf(&b, " lent by %d", p.PreferredPrimary)
 		}
 		if p.To != 0 {
 			fmt.Fprintf(&b, " to %d move %d", p.To, p.MoveID)

@@ -88,7 +88,7 @@ func (c *Controller) worth(s *State, v View, p Peer) int {
 // heir returns a voter that can replace the leader.
 func (c *Controller) heir(s *State, v View, wanted []uint64) uint64 {
 	for _, id := range wanted {
-		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && votes(s, v, *p) && ready(v, p) && !s.ByRaftID(id).Resting {
+		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && votes(s, v, *p) && ready(v, p) && !s.ByRaftID(id).Restarting {
 			return id
 		}
 	}
@@ -161,7 +161,7 @@ func (c *Controller) wanted(s *State, v View) []uint64 {
 	size := min(MaxVoters, (members+1)/2*2-1) // the odd number below or at members
 	all := c.candidates(s, v)
 	for i := range all {
-		all[i].dead = all[i].dead || size == 1 && all[i].member.Resting
+		all[i].dead = all[i].dead || size == 1 && all[i].member.Restarting
 	}
 	chosen := spread(all, size)
 	if len(chosen)%2 == 0 {

@@ -155,7 +155,7 @@ func TestForgetKeepsCopy(t *testing.T) {
 	lost, other, heir := g.nodes[2], g.nodes[0], g.start(g.joiner())
 	g.all("the new member", func(n *node) bool { return len(n.Directory().Members) == 4 })
 	g.copyAt(lost, heir)
-	if err := heir.Cluster.Rest(within(t)); err != nil {
+	if err := heir.Cluster.BeginGracefulRestart(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	number := lost.Directory().Self

@@ -50,7 +50,7 @@ func (c *Cluster) caughtUp(ctx context.Context) bool {
 // claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.
 // Else they would begin empty. It returns the shards that it has looked for. The catalog refuses a node that has not: catalog.HandedFirst.
 func (c *Cluster) claimHanded(ctx context.Context) (sought []int) {
-	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.Restart().Stored) == 0 || !c.caughtUp(ctx) {
+	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.RestartInfo().Stored) == 0 || !c.caughtUp(ctx) {
 		return nil
 	}
 	var all map[directory.Process]map[int]uint64

@@ -156,13 +156,13 @@ func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) e
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(time.Until(c.before.since.Add(catalog.RestartTime * time.Millisecond))):
+	case <-time.After(time.Until(c.before.since.Add(catalog.MinRestartTime * time.Millisecond))):
 	}
 	join := catalog.NewJoin(c.me(), c.had, at, settings...)
 	join.GetJoin().Ended = c.lastEnded()
 	catalog.Keep(join, c.storedShardsAfterSearch(sought))
 	if c.o.Disk != nil {
-		c.o.Disk.Restart().AddTo(join)
+		c.o.Disk.RestartInfo().AddTo(join)
 	}
 	if r, err := c.proposeOnce(ctx, join); err == nil {
 		return c.handleJoinResult(r)

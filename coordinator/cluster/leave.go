@@ -159,8 +159,8 @@ func (c leaver) nobodyStays(hope bool) bool {
 // Stay ends the leaving of this node, if it has not left yet.
 func (c *Cluster) Stay(ctx context.Context) error {
 	c.leaving.Store(false)
-	if m, ok := c.store.member(); ok && m.Resting {
-		if _, err := c.Propose(ctx, catalog.NewRest(&m, true, time.Now().UnixMilli())); err != nil {
+	if m, ok := c.store.member(); ok && m.Restarting {
+		if _, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, true, time.Now().UnixMilli())); err != nil {
 			return err
 		}
 	}

@@ -53,7 +53,7 @@ func (m *memory) SetAside() (string, error) {
 	return fmt.Sprint("aside-", m.aside), nil
 }
 
-func (m *memory) Restart() catalog.Restart { return catalog.Restart{Stored: m.stored} }
+func (m *memory) RestartInfo() catalog.RestartInfo { return catalog.RestartInfo{Stored: m.stored} }
 
 func (m *memory) Handed(by directory.Process, epochs map[int]uint64) error {
 	m.mu.Lock()

@@ -69,7 +69,7 @@ type Disk interface {
 	// the disk is another one, which is empty. It is called before the node has shards.
 	SetAside() (where string, err error)
 	// Restart returns what the disk knows of the end of the last process.
-	Restart() catalog.Restart
+	RestartInfo() catalog.RestartInfo
 	// Rewind gives up what the log has after a position. It is called before the node has shards.
 	Rewind(position uint64) error
 	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed

@@ -159,9 +159,9 @@ func (c *Cluster) recovered(ctx context.Context, _ transport.From, _ []byte) ([]
 
 // refound makes this node the first voter of a new group, which goes on from this node's catalog.
 func (c *Cluster) refound() error {
-	missing, restart := c.Missing(), catalog.Restart{}
+	missing, restart := c.Missing(), catalog.RestartInfo{}
 	if c.o.Disk != nil && c.hooks.Load() == nil {
-		restart = c.o.Disk.Restart()
+		restart = c.o.Disk.RestartInfo()
 	}
 	r, err := c.raft().Refound(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {

@@ -15,7 +15,7 @@ var ErrNobodyStays = errors.New("no other node stays")
 
 // Rest tells the others that this node is about to end, and will be back soon, with the same disk. It returns once the catalog goes
 // on without the node: another one leads it, and most of those who vote are others. Stay takes it back.
-func (c *Cluster) Rest(asked context.Context) error {
+func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 	ctx, cancel := context.WithCancelCause(asked)
 	defer cancel(nil)
 	c.done.Go(func() {
@@ -28,7 +28,7 @@ func (c *Cluster) Rest(asked context.Context) error {
 	if !ok || m.Incarnation != c.incarnation {
 		return errProcessOver
 	}
-	r, err := c.Propose(ctx, catalog.NewRest(&m, false, time.Now().UnixMilli()))
+	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, time.Now().UnixMilli()))
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func Replicas(members []directory.Member, self directory.Number, count int) (rep
 		return nil
 	}
 	used := map[string]int{order[at].Zone: 1}
-	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *directory.Member) bool { return m.State != directory.Up && !m.Resting })
+	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *directory.Member) bool { return m.State != directory.Up && !m.Restarting })
 	for len(replicas) < count && len(next) > 0 {
 		best := 0
 		for i, m := range next {

@@ -13,7 +13,7 @@ import (
 const (
 	// confirmAfter is after how many milliseconds a coordinator counts as slow. It takes longer to
 	// replace a process that has ended, or to call a node down.
-	confirmAfter = catalog.RestartTime
+	confirmAfter = catalog.MinRestartTime
 	// shakenFor is for how many milliseconds after a time without a lease a node's coordinators
 	// always ask: other nodes may learn late that it was down, and later still that it is up.
 	shakenFor = 30_000

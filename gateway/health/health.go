@@ -112,7 +112,7 @@ func (f *Finding) suggestForget(does string, n *session.NodeStatus) (sentence st
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(checkMinReplicas), ofNodes(shardCapacity), gone, rests, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
+	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(checkMinReplicas), ofNodes(shardCapacity), gone, checkRestartingNodes, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
 	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
 }
 
@@ -196,7 +196,7 @@ func gone(c *Cluster) *Finding {
 	f := &Finding{Name: "node_gone", Level: Warn}
 	var say, why []string
 	for _, n := range silent(c.Status) {
-		if n.Shards == 0 && !n.Rests && c.Status.Quorum && !c.cutOff(n.Number) {
+		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.cutOff(n.Number) {
 			say = append(say, Called(n)+" is gone.")
 			why = append(why, Called(n)+" has not answered"+since(c, n)+
 				". Start it again when you can, or let the others forget it."+f.suggestForget("Forget "+Called(n), n))
@@ -216,11 +216,11 @@ func gone(c *Cluster) *Finding {
 }
 
 // rests is a node that was told to end, and has lent its shards until it is back.
-func rests(c *Cluster) *Finding {
+func checkRestartingNodes(c *Cluster) *Finding {
 	st := c.Status
 	var f *Finding
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Rests && n.Shards == 0 && st.Quorum {
+		if n := &st.Nodes[i]; n.Restarting && n.Shards == 0 && st.Quorum {
 			f = f.merge(warning("node_rests", Called(n)+" was stopped, and keeps its place.",
 				"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over."))
 		}
@@ -238,8 +238,8 @@ func rests(c *Cluster) *Finding {
 }
 
 // resting returns a node that rests, nil if none does.
-func resting(st *session.ClusterStatus) *session.NodeStatus {
-	if i := slices.IndexFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Rests }); i >= 0 {
+func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
+	if i := slices.IndexFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Restarting }); i >= 0 {
 		return &st.Nodes[i]
 	}
 	return nil
@@ -261,7 +261,7 @@ func heldOnce(c *Cluster) *Finding {
 	if st.ReplicationFactor < 2 || len(up(st)) < 2 {
 		return nil
 	}
-	waits := resting(st) != nil
+	waits := restartingNode(st) != nil
 	short := underReplicated(st, func(primary *session.NodeStatus) bool { return !waits || len(primary.Syncing) > 0 })
 	if short == 0 {
 		return nil

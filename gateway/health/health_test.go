@@ -99,9 +99,9 @@ func TestRest(t *testing.T) {
 			m.Process = directory.Process(i + 1)
 			d.Members = append(d.Members, m)
 		}
-		d.Members[1].State, d.Members[1].Resting = state, true
+		d.Members[1].State, d.Members[1].Restarting = state, true
 		d.Members[2].InSync[0] = directory.Replica{Member: 1, Process: 1}
-		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, Lender: 2, Bare: true}, {Primary: 3}}
+		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, Bare: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {

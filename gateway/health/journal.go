@@ -129,7 +129,7 @@ func (j *Journal) moves(before, d *directory.Directory, now int64) {
 			continue
 		}
 		why := session.WhyMoved(is)
-		if is.Lender != 0 || was.Lender != 0 {
+		if is.PreferredPrimary != 0 || was.PreferredPrimary != 0 {
 			why = "rest"
 		}
 		at := slices.IndexFunc(ways, func(w way) bool { return w.from == was.Primary && w.to == is.Primary && w.why == why })

@@ -170,7 +170,9 @@ func (k keeper) counted(d *directory.Directory) (all []*localReplica) {
 func (k keeper) saveLent(d *directory.Directory) {
 	for i := range d.Members {
 		m := &d.Members[i]
-		lent := func(a directory.Assignment) bool { return a.Primary == m.Number && a.Lender != 0 && a.Lender == d.Self }
+		lent := func(a directory.Assignment) bool {
+			return a.Primary == m.Number && a.PreferredPrimary != 0 && a.PreferredPrimary == d.Self
+		}
 		if c := k.copyOf(m.Process); c != nil && slices.ContainsFunc(d.Assignments, lent) {
 			c.with(func() {
 				if c.disk.files == nil && k.due(c) {

@@ -281,7 +281,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	}
 	c.with(func() { c.disk.failed = c.disk.failed.Add(-diskAgain) })
 	lent := d
-	lent.Self, lent.Assignments = 2, []directory.Assignment{{Primary: 1, Lender: 2}}
+	lent.Self, lent.Assignments = 2, []directory.Assignment{{Primary: 1, PreferredPrimary: 2}}
 	lent.Members = []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
 	if k.saveLent(&lent); k.unsaved(c) != 0 {
 		t.Error("a node whose disk works again does not get back what it has lent")

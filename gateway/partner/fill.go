@@ -67,7 +67,7 @@ func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
 			switch {
 			case !o.guest && e.Closed() && e.Importing(0) && !h.arriving[i]: // the catalog relies on it when the move ends
 				wait = true
-			case a.Lender != o.at.Member && (a.Lender != 0 && a.Bare || o.guest): // whoever has lent it still has what it had
+			case a.PreferredPrimary != o.at.Member && (a.PreferredPrimary != 0 && a.Bare || o.guest): // whoever has lent it still has what it had
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
 					list = append(list, s)

@@ -31,7 +31,7 @@ var (
 )
 
 // gift asks a partner's goroutine to hand shards over.
-type gift struct {
+type switchoverRequest struct {
 	ctx    context.Context
 	shards []int
 	lent   bool
@@ -54,9 +54,9 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 	if to == nil {
 		return errNoReplica
 	}
-	g := gift{ctx, shards, lent, make(chan error, 1)}
+	g := switchoverRequest{ctx, shards, lent, make(chan error, 1)}
 	select {
-	case to.gifts <- g:
+	case to.switchovers <- g:
 		return <-g.done
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -90,9 +90,9 @@ func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
-func lentBy(d *directory.Directory, lender directory.Number) (lent []int) {
+func lentBy(d *directory.Directory, preferred directory.Number) (lent []int) {
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.Lender != 0 && (a.Lender == lender || lender == 0) {
+		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
 			lent = append(lent, i)
 		}
 	}
@@ -184,7 +184,7 @@ func saved(ctx context.Context, o *remoteReplica, l *link, wanted func() bool) e
 }
 
 // give hands the shards of a gift over.
-func (g gift) give(ctx context.Context, o *remoteReplica, l *link) error {
+func (g switchoverRequest) give(ctx context.Context, o *remoteReplica, l *link) error {
 	err := saved(ctx, o, l, func() bool { return g.ctx.Err() == nil })
 	if err = cmp.Or(err, context.Cause(g.ctx)); err != nil {
 		return err
@@ -222,7 +222,7 @@ const exchangeFor = 2 * time.Second
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
 func (p *Partners) Exchange(ctx context.Context, shard int, to directory.Number) bool {
 	d := p.o.Where.Load()
-	if d.Assignments[shard].Lender != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
+	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeFor)

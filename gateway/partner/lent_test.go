@@ -10,7 +10,7 @@ func TestLentShardIsFilled(t *testing.T) {
 	p := newPair(t, 1)
 	d := *p.where.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[0].Lender = 3
+	d.Assignments[0].PreferredPrimary = 3
 	p.where.Advance(&d)
 	p.partner.tidy(&d)
 	p.work(1000)

@@ -24,7 +24,7 @@ func (p *Partners) Keep(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	d := p.o.Where.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a := d.Assignments[shard]; p.parted == nil || !mutual(d, a.Primary) && a.Lender != d.Self {
+	if a := d.Assignments[shard]; p.parted == nil || !mutual(d, a.Primary) && a.PreferredPrimary != d.Self {
 		go ks.Close() // it may be large
 		return
 	}

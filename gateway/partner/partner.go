@@ -21,18 +21,18 @@ type remoteReplica struct {
 	at     directory.Replica
 	member directory.Member
 	// guest: it only gets the shards back that it has lent to this node.
-	guest   bool
-	cancel  context.CancelFunc
-	news    chan struct{} // has an element if the directory has changed
-	gifts   chan gift
-	state   atomic.Int32
-	link    atomic.Pointer[link]         // nil: there is none
-	has     atomic.Pointer[has]          // what it has, once it is in sync
-	had     atomic.Uint64                // up to where it had the log when its last link ended, 0: there was none
-	filling atomic.Pointer[syncProgress] // nil: no shard is being copied
-	heard   uint64                       // how many bytes it had acknowledged at the last tick
-	unheard int                          // for how many ticks it has not answered; p.mu guards both
-	cramped bool                         // the log has said that it has no room
+	guest       bool
+	cancel      context.CancelFunc
+	news        chan struct{} // has an element if the directory has changed
+	switchovers chan switchoverRequest
+	state       atomic.Int32
+	link        atomic.Pointer[link]         // nil: there is none
+	has         atomic.Pointer[has]          // what it has, once it is in sync
+	had         atomic.Uint64                // up to where it had the log when its last link ended, 0: there was none
+	filling     atomic.Pointer[syncProgress] // nil: no shard is being copied
+	heard       uint64                       // how many bytes it had acknowledged at the last tick
+	unheard     int                          // for how many ticks it has not answered; p.mu guards both
+	cramped     bool                         // the log has said that it has no room
 }
 
 // States of a partner.
@@ -61,7 +61,7 @@ const (
 // begin begins to give the log to a partner. The caller holds p.mu.
 func (p *Partners) begin(m directory.Member, at directory.Replica, guest bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(p.ctx)
-	one := &remoteReplica{p: p, at: at, member: m, guest: guest, cancel: cancel, news: make(chan struct{}, 1), gifts: make(chan gift)}
+	one := &remoteReplica{p: p, at: at, member: m, guest: guest, cancel: cancel, news: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
 	p.done.Go(func() {
 		defer p.ended(one)
 		defer cancel()
@@ -171,7 +171,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	}
 	d := o.p.o.Where.Load()
 	o.p.mu.Lock()
-	was, back := o.p.rested[o.at.Member]
+	was, back := o.p.restarting[o.at.Member]
 	o.p.mu.Unlock()
 	if back = back && was != o.at.Process; back {
 		l.Add([]byte{frameRecall})
@@ -179,7 +179,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, len(lentBy(d, o.at.Member)) > 0)
 	if back && err == nil {
 		o.p.mu.Lock()
-		delete(o.p.rested, o.at.Member)
+		delete(o.p.restarting, o.at.Member)
 		o.p.mu.Unlock()
 	}
 	switch {
@@ -288,7 +288,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 			if err := errors.Join(o.cover(ctx, l), o.giveBack(ctx, l)); err != nil {
 				return err
 			}
-		case g := <-o.gifts:
+		case g := <-o.switchovers:
 			err := g.give(ctx, o, l)
 			if g.done <- err; l.why() != nil {
 				return l.why()
@@ -321,7 +321,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Where.Load()
 	bare := func(a directory.Assignment) bool {
-		return a.Primary == d.Self && a.Bare && (a.Lender == 0 || d.ReplicationFactor > 2)
+		return a.Primary == d.Self && a.Bare && (a.PreferredPrimary == 0 || d.ReplicationFactor > 2)
 	}
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil

@@ -78,7 +78,7 @@ type Partners struct {
 	// partedBytes is what updateAccounts has charged for parted.
 	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
-	rested map[directory.Number]directory.Process
+	restarting map[directory.Number]directory.Process
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
 	followed *directory.Directory
 }
@@ -101,7 +101,7 @@ func (t *tally) Stats() session.ReplicationStats {
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
 	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.Process]*localReplica{}, parted: map[int]parted{}}
-	p.rested = map[directory.Number]directory.Process{}
+	p.restarting = map[directory.Number]directory.Process{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
 		return o.Links()
@@ -168,14 +168,14 @@ func (p *Partners) choose(d *directory.Directory) {
 		return
 	}
 	wanted, ready := wantedBy(d, p.theirs), true
-	maps.DeleteFunc(p.rested, func(n directory.Number, was directory.Process) bool {
+	maps.DeleteFunc(p.restarting, func(n directory.Number, was directory.Process) bool {
 		m := d.Member(n)
-		return m == nil || !m.Resting && m.Process == was || !wanted[directory.Replica{Member: n, Process: m.Process}]
+		return m == nil || !m.Restarting && m.Process == was || !wanted[directory.Replica{Member: n, Process: m.Process}]
 	})
 	for at, stays := range wanted { // the order has no effect
 		m, one := d.Member(at.Member), p.theirs[at]
-		if m.Resting {
-			p.rested[at.Member] = at.Process
+		if m.Restarting {
+			p.restarting[at.Member] = at.Process
 		}
 		if one == nil && m.State != directory.Down {
 			one = p.begin(*m, at, !stays)
@@ -201,8 +201,8 @@ func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplic
 		return wanted
 	}
 	for _, a := range d.Assignments {
-		if lender := d.Member(a.Lender); a.Primary == d.Self && lender != nil && lender.State == directory.Up {
-			wanted[directory.Replica{Member: lender.Number, Process: lender.Process}] = false
+		if preferred := d.Member(a.PreferredPrimary); a.Primary == d.Self && preferred != nil && preferred.State == directory.Up {
+			wanted[directory.Replica{Member: preferred.Number, Process: preferred.Process}] = false
 		}
 	}
 	missing := d.ReplicationFactor - 1
@@ -212,7 +212,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplic
 		}
 		m := d.Member(n)
 		at := directory.Replica{Member: n, Process: m.Process}
-		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Resting {
+		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Restarting {
 			missing--
 		}
 	}
@@ -272,7 +272,7 @@ func (p *Partners) Expire() {
 func (p *Partners) prune(d *directory.Directory) {
 	me := d.Me()
 	for n, was := range p.parted {
-		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.Lender != d.Self || a.Epoch > was.epoch+1 {
+		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.PreferredPrimary != d.Self || a.Epoch > was.epoch+1 {
 			delete(p.parted, n)
 			p.done.Go(was.ks.Close)
 		}
@@ -307,7 +307,7 @@ func (p *Partners) Tick() (backlogBytes int64) {
 			needed = min(needed, had)
 		}
 	}
-	if len(p.rested) == 0 && len(lentBy(p.o.Where.Load(), 0)) == 0 {
+	if len(p.restarting) == 0 && len(lentBy(p.o.Where.Load(), 0)) == 0 {
 		p.backlog.trim(needed)
 	}
 	return backlogBytes + p.backlog.size()

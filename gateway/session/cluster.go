@@ -212,7 +212,7 @@ type Holding struct {
 	// Witness: it votes, and never has any.
 	Witness bool `json:"witness"`
 	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
-	Rests bool `json:"rests"`
+	Restarting bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
 	InSync  []directory.Number `json:"copied_by"`
 	Syncing []directory.Number `json:"filled_at"`
@@ -319,7 +319,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
 			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.SlotsPort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
 			StreamPort: m.StreamPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
-			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Rests: m.Resting},
+			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
@@ -341,7 +341,7 @@ func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []dir
 	for _, c := range d.InSync(m.Number) {
 		has = append(has, c.Number)
 	}
-	if m.State == directory.Down || m.Resting {
+	if m.State == directory.Down || m.Restarting {
 		return has, syncing
 	}
 	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
@@ -356,9 +356,9 @@ func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []dir
 // to its lender only.
 func needsFullSync(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
-		return a.Primary == m.Number && !a.In(replica.Process) && (a.Lender == 0 || a.Lender == replica.Number)
+		return a.Primary == m.Number && !a.In(replica.Process) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
-	return !replica.Resting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
+	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
 }
 
 // Unreachable is the state of a node that does not answer, and that the catalog has not
