@@ -16,7 +16,7 @@ import (
 type Kept struct {
 	directory.Kept
 	Data *keyspace.Keyspace
-	Past *Past // what sagas have prepared there, nil: the log has none
+	Past *RecoveredTxns // what sagas have prepared there, nil: the log has none
 }
 
 // Follow takes a directory, opens the shards that are this node's, under their epochs,
@@ -42,8 +42,8 @@ func (n *Node) Follow(d *directory.Directory) bool {
 			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}
-	handed := n.handedOver(before, d) // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
-	for _, f := range d.Former {      // also of a process without shards: it may have promised something
+	handed := n.handedOver(before, d)          // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
+	for _, f := range d.PreviousIncarnations { // also of a process without shards: it may have promised something
 		if f.Member == d.Self {
 			n.promotedState(d, f.Log)
 		}
@@ -74,9 +74,9 @@ func elsewhere(primary directory.Number) directory.Number {
 // arrival tells how a shard comes to this node.
 type arrival struct {
 	directory.Assignment
-	first    bool     // the node had no shards before, but its disk may have this one's data
-	filled   bool     // it has the data of a file, with which its node has founded the cluster
-	promoted *Remains // of the process that it is taken over from; nil: it is not
+	first    bool            // the node had no shards before, but its disk may have this one's data
+	filled   bool            // it has the data of a file, with which its node has founded the cluster
+	promoted *RecoveredState // of the process that it is taken over from; nil: it is not
 }
 
 // enter opens a shard that this node has from now on, with the data that its disk has or a

@@ -89,7 +89,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 func TestDebtIsToTheHeir(t *testing.T) {
 	h, p := preparedThree(t)
 	h.r.change(func(d *directory.Directory) {
-		d.Members[1].Process, d.LastProcess, d.Former = 5, 5, []directory.Former{{Process: 2, Member: 2}}
+		d.Members[1].Process, d.LastProcess, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{Process: 2, Member: 2}}
 	})
 	h.allVote()
 	h.says(5, engine.Answer{Kind: engine.AnswerCommitted})

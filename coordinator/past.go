@@ -18,7 +18,7 @@ import (
 // Past has the sagas that the log of a process says were prepared, or have committed, which has ended. It was this node's
 // last one, or another node's whose shards this one has taken over. The participants come back once all shards are there
 // that the log has. Until then orders to them count as lost.
-type Past struct {
+type RecoveredTxns struct {
 	of        directory.Process // of another node; 0: of this one
 	prepared  []prepared
 	committed []changelog.Saga
@@ -36,8 +36,8 @@ type prepared struct {
 }
 
 // NewPast returns what the log of a process says of sagas: of another node's, or of this node's last one, with of 0.
-func NewPast(of directory.Process, found *replay.State) (*Past, error) {
-	p := &Past{of: of, branches: map[int][]engine.Prepared{}, shards: map[int]bool{}}
+func NewRecoveredTxns(of directory.Process, found *replay.State) (*RecoveredTxns, error) {
+	p := &RecoveredTxns{of: of, branches: map[int][]engine.Prepared{}, shards: map[int]bool{}}
 	for i := range found.Shards {
 		p.shards[i] = true
 	}
@@ -56,7 +56,7 @@ func NewPast(of directory.Process, found *replay.State) (*Past, error) {
 }
 
 // prepare adds a saga that was prepared, and whose outcome the log does not have.
-func (p *Past) prepare(found *replay.Prepared) error {
+func (p *RecoveredTxns) prepare(found *replay.Prepared) error {
 	id, position := found.Saga, found.Position
 	if p.of != 0 {
 		id.Of, position = cmp.Or(id.Of, uint64(p.of)), 0
@@ -83,7 +83,7 @@ func (p *Past) prepare(found *replay.Prepared) error {
 }
 
 // Restore gives a shard back what sagas have prepared there.
-func (p *Past) Restore(shard int, e *engine.Engine) error {
+func (p *RecoveredTxns) Restore(shard int, e *engine.Engine) error {
 	if p == nil {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (p *Past) Restore(shard int, e *engine.Engine) error {
 }
 
 // Came tells that a shard is there, or will not come.
-func (p *Past) Came(shard int) {
+func (p *RecoveredTxns) Came(shard int) {
 	if p == nil {
 		return
 	}
@@ -113,7 +113,7 @@ func (p *Past) Came(shard int) {
 }
 
 // await calls ready once all shards are there, perhaps at once.
-func (p *Past) await(ready func()) {
+func (p *RecoveredTxns) await(ready func()) {
 	p.mu.Lock()
 	p.ready = ready
 	p.mu.Unlock()
@@ -129,7 +129,7 @@ func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 var makers = shard.Makers()
 
 // Revive brings the participants back. For this node's last process call it before anybody else uses n.
-func (p *Past) Revive(n *Coordinators) {
+func (p *RecoveredTxns) Revive(n *Coordinators) {
 	all := map[directory.Process]*participant.Participants{p.of: n.participants.takeOver(p.of, n)}
 	for _, was := range p.prepared {
 		all[was.Of] = n.participants.takeOver(was.Of, n)
@@ -166,7 +166,7 @@ func (p *Past) Revive(n *Coordinators) {
 // only once that log was read, by this process or an earlier one: until then a no could be against a promise.
 func (n *Coordinators) AdoptWithoutVotes(log directory.Process) {
 	d := n.env.Where.Load()
-	for _, f := range d.Former {
+	for _, f := range d.PreviousIncarnations {
 		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {
 			n.participants.takeOver(f.As, n).Wake()
 		}

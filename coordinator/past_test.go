@@ -14,13 +14,13 @@ func TestTwoTakeovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Where.Load()
 	d.Epoch++
-	d.Former = []directory.Former{{Process: 7, Member: 1, As: 7, Log: 7}, {Process: 8, Member: 1, As: 8, Log: 8}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 7, Member: 1, As: 7, Log: 7}, {Process: 8, Member: 1, As: 8, Log: 8}}
 	r.node.Follow(&d)
 	answers := func(p directory.Process) bool {
 		return r.sagas.Order(&engine.Order{Kind: engine.OrderAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
 	for _, of := range []directory.Process{0, 7} {
-		past, err := NewPast(of, &replay.State{})
+		past, err := NewRecoveredTxns(of, &replay.State{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestTwoTakeovers(t *testing.T) {
 func TestOutcomesAreThereBeforeTheShards(t *testing.T) {
 	r, _ := newPeerRig(t)
 	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
-	past, err := NewPast(0, &replay.State{Shards: map[int]replay.Shard{here: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
+	past, err := NewRecoveredTxns(0, &replay.State{Shards: map[int]replay.Shard{here: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}

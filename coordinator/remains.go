@@ -9,24 +9,24 @@ import (
 
 // Remains are what a process has left that has ended: this node's last one on its disk, or another node's, whose log this one has
 // a copy of.
-type Remains struct {
-	past *Past
+type RecoveredState struct {
+	past *RecoveredTxns
 
 	mu     sync.Mutex
 	shards map[int]replay.Shard // that nobody has taken yet
 }
 
 // NewRemains returns what was found of a process of another node; 0: of this node's last one.
-func NewRemains(of directory.Process, found *replay.State) (*Remains, error) {
-	past, err := NewPast(of, found)
+func NewRecoveredState(of directory.Process, found *replay.State) (*RecoveredState, error) {
+	past, err := NewRecoveredTxns(of, found)
 	if err != nil {
 		return nil, err
 	}
-	return &Remains{past: past, shards: found.Shards}, nil
+	return &RecoveredState{past: past, shards: found.Shards}, nil
 }
 
 // Take returns what there is of a shard, once.
-func (r *Remains) Take(shard int) Kept {
+func (r *RecoveredState) Take(shard int) Kept {
 	if r == nil {
 		return Kept{}
 	}
@@ -41,16 +41,16 @@ func (r *Remains) Take(shard int) Kept {
 }
 
 // Revive brings back the participants of the process's sagas once its shards were taken.
-func (r *Remains) Revive(n *Coordinators) { r.past.Revive(n) }
+func (r *RecoveredState) Revive(n *Coordinators) { r.past.Revive(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
-func (n *Node) promotedState(d *directory.Directory, of directory.Process) *Remains {
+func (n *Node) promotedState(d *directory.Directory, of directory.Process) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
 	r := n.o.Promote(of) // nil, if an earlier process of this node has taken it over
 	if n.promoted == nil {
-		n.promoted = map[directory.Process]*Remains{}
+		n.promoted = map[directory.Process]*RecoveredState{}
 	}
 	n.promoted[of] = r
 	if r != nil {
@@ -60,7 +60,7 @@ func (n *Node) promotedState(d *directory.Directory, of directory.Process) *Rema
 }
 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
-func (r *Remains) Keep(d *directory.Directory, of directory.Process) {
+func (r *RecoveredState) Keep(d *directory.Directory, of directory.Process) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
 			kept := r.Take(i)
@@ -70,7 +70,7 @@ func (r *Remains) Keep(d *directory.Directory, of directory.Process) {
 }
 
 // handedOver returns what processes of other nodes have handed over to this one since before.
-func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]*Remains {
+func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]*RecoveredState {
 	shards := map[directory.Process][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
@@ -80,14 +80,14 @@ func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]
 	if n.o.HandedOver == nil {
 		return nil
 	}
-	all := map[directory.Process]*Remains{}
+	all := map[directory.Process]*RecoveredState{}
 	for of, list := range shards { // the order has no effect
 		found := n.o.HandedOver(of, list)
 		for i, s := range found {
 			s.Epoch = d.Assignments[i].Epoch
 			found[i] = s
 		}
-		all[of] = &Remains{shards: found}
+		all[of] = &RecoveredState{shards: found}
 	}
 	return all
 }

@@ -256,7 +256,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
 	if cfg.Cluster != nil {
-		o.Promote = func(of directory.Process) *coordinator.Remains { return g.promoteOnFailover(of) }
+		o.Promote = func(of directory.Process) *coordinator.RecoveredState { return g.promoteOnFailover(of) }
 		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
 		o.HandedOver = func(of directory.Process, shards []int) map[int]replay.Shard {
 			return g.promoteOnSwitchover(of, shards)
@@ -297,8 +297,8 @@ func (g *Gateway) open(cfg *Config) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.sagas.Join()
-	if g.storage.past != nil {
-		g.storage.past.Revive(g.sagas)
+	if g.storage.recoveredTxns != nil {
+		g.storage.recoveredTxns.Revive(g.sagas)
 	}
 	if g.member != nil {
 		g.startReplication(cfg)

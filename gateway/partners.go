@@ -21,7 +21,7 @@ import (
 )
 
 // takeOver is coordinator.Options.TakeOver.
-func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
+func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.RecoveredState {
 	found, err := g.storage.replication.Take(of)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
@@ -39,7 +39,7 @@ func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Remains {
 		// The other participants have decided these transactions without this replica, and may have forgotten them.
 		found.Prepared, found.Outcomes = nil, nil
 	}
-	all, err := coordinator.NewRemains(of, found)
+	all, err := coordinator.NewRecoveredState(of, found)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and does not know what was promised for them: they stay closed", "error", err)
 		found.Close()

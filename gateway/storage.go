@@ -50,11 +50,11 @@ type storage struct {
 	nextExpiry atomic.Uint64
 	pruning    atomic.Bool // pruneSetAside is at work, or has finished
 
-	mu    sync.Mutex
-	found *persist.Restored // what the last process has left, as far as no shard has taken it
-	past  *coordinator.Past
-	lock  *disk.OS
-	power power
+	mu            sync.Mutex
+	found         *persist.Restored // what the last process has left, as far as no shard has taken it
+	recoveredTxns *coordinator.RecoveredTxns
+	lock          *disk.OS
+	power         power
 }
 
 const (
@@ -149,7 +149,7 @@ func (s *storage) read() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.store, s.found = store, found
-	if s.past, err = coordinator.NewPast(0, &found.State); err != nil {
+	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
 		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
 	found.Outcomes = nil // s.past has those that are needed.
@@ -187,7 +187,7 @@ func (s *storage) take(shard int) coordinator.Kept {
 		return coordinator.Kept{}
 	}
 	delete(s.found.Shards, shard)
-	return coordinator.Kept{Kept: directory.Kept{Shard: shard, Epoch: d.Epoch, Move: d.Move}, Data: d.KS, Past: s.past}
+	return coordinator.Kept{Kept: directory.Kept{Shard: shard, Epoch: d.Epoch, Move: d.Move}, Data: d.KS, Past: s.recoveredTxns}
 }
 
 // ID implements cluster.Disk.
@@ -225,7 +225,7 @@ func (s *storage) SetAside() (where string, err error) {
 	}
 	s.found.Close()
 	s.found = &persist.Restored{ID: id}
-	s.past, err = coordinator.NewPast(0, &s.found.State)
+	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.found.State)
 	err = errors.Join(err, s.lock.Close())
 	s.lock = fs
 	if err := persist.ReleaseReserved(where); err != nil {

@@ -216,7 +216,7 @@ type Directory struct {
 	// LastProcess is the number that was given last to a member's process.
 	LastProcess Process
 	// Former are processes that have ended, and whose data and promises a member still has.
-	Former []Former
+	PreviousIncarnations []PreviousIncarnation
 	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
 	ReplicationFactor int
 	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
@@ -241,7 +241,7 @@ type Failover struct {
 
 // Former is a process that has ended, with the member that has its data: its own, which has come back with it, or one
 // that has taken over from it.
-type Former struct {
+type PreviousIncarnation struct {
 	Process Process
 	Member  Number
 	// As is 0 if the member's present process answers for it, as it has its data from the disk. Else the member answers for
@@ -304,7 +304,7 @@ func (d *Directory) Heir(p Process) (m *Member, as Process) {
 	if m := d.Of(p); m != nil {
 		return m, p
 	}
-	for _, f := range d.Former {
+	for _, f := range d.PreviousIncarnations {
 		if f.Process == p {
 			if m = d.Member(f.Member); m != nil && f.As == 0 {
 				return m, m.Process

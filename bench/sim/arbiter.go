@@ -134,7 +134,7 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 	}
 	a.w.trace("node %d joins again", p.number)
 	if m.Disk != 0 {
-		a.d.Former = append(slices.Clone(a.d.Former), directory.Former{Process: m.Process, Member: m.Number})
+		a.d.PreviousIncarnations = append(slices.Clone(a.d.PreviousIncarnations), directory.PreviousIncarnation{Process: m.Process, Member: m.Number})
 	}
 	m.Process = a.nextProcess()
 	a.run[m.Process] = p

@@ -21,7 +21,7 @@ import (
 type replicationState struct {
 	image     *disk.Memory // its log as its partner has it, nil: the process writes that still
 	deposed   bool         // another node has taken it over, so that nothing of it counts any more
-	promoted  map[directory.Process]*coordinator.Remains
+	promoted  map[directory.Process]*coordinator.RecoveredState
 	partners  []*replicaSender      // in a whole world, as are these:
 	replicas  map[*process]*replica // of the logs of others
 	cut       *uint64               // where its log ends for good, nil: nobody has taken that over
@@ -84,14 +84,14 @@ func (a *arbiter) failOver(m *directory.Member) {
 			s.Epoch++
 		}
 	}
-	former := []directory.Former{{Process: m.Process, Member: heir.Number, As: m.Process, Log: m.Process}}
-	for _, f := range a.d.Former {
+	former := []directory.PreviousIncarnation{{Process: m.Process, Member: heir.Number, As: m.Process, Log: m.Process}}
+	for _, f := range a.d.PreviousIncarnations {
 		if f.Member == m.Number {
 			f.Member, f.Log = heir.Number, m.Process
 		}
 		former = append(former, f)
 	}
-	a.d.Former = former
+	a.d.PreviousIncarnations = former
 	m.Incarnation, m.Process, m.InSync = 0, a.nextProcess(), [directory.MaxReplicationFactor - 1]directory.Replica{}
 	a.changed()
 }
@@ -121,7 +121,7 @@ func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspac
 }
 
 // remains returns what this process has of another one that it has taken over.
-func (p *process) recoveredState(of directory.Process) *coordinator.Remains {
+func (p *process) recoveredState(of directory.Process) *coordinator.RecoveredState {
 	if r := p.promoted[of]; r != nil {
 		return r
 	}
@@ -138,13 +138,13 @@ func (p *process) recoveredState(of directory.Process) *coordinator.Remains {
 		}
 	}
 	p.w.Stats.Revived += len(found.Prepared)
-	r, err := coordinator.NewRemains(of, found)
+	r, err := coordinator.NewRecoveredState(of, found)
 	if err != nil {
 		p.w.fail("node %d, process %d: %v", p.number, of, err)
 		return nil
 	}
 	if p.promoted == nil {
-		p.promoted = map[directory.Process]*coordinator.Remains{}
+		p.promoted = map[directory.Process]*coordinator.RecoveredState{}
 	}
 	p.promoted[of] = r
 	r.Revive(p.sagas)

@@ -17,18 +17,18 @@ import (
 // storage is a process's log on the disk of its node. What it has not written when it crashes is lost, and so
 // must be all that depends on it: nothing of that leaves the process before, see gate.
 type storage struct {
-	p        *process
-	store    *persist.Store            // nil: the node has no disk
-	log      *changelog.Log            // nil: likewise
-	written  uint64                    // position in the log
-	writes   bool                      // it will write what there is
-	changed  map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
-	promised map[changelog.Saga]uint64 // where the log says that they are prepared
-	past     *coordinator.Past
-	kept     map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
-	waiting  []output
-	marks    *marks.Node // nil: there are no blackouts
-	drive    *drive      // nil: nothing is synced but for marks, and the disk never fails
+	p             *process
+	store         *persist.Store            // nil: the node has no disk
+	log           *changelog.Log            // nil: likewise
+	written       uint64                    // position in the log
+	writes        bool                      // it will write what there is
+	changed       map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
+	promised      map[changelog.Saga]uint64 // where the log says that they are prepared
+	recoveredTxns *coordinator.RecoveredTxns
+	kept          map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
+	waiting       []output
+	marks         *marks.Node // nil: there are no blackouts
+	drive         *drive      // nil: nothing is synced but for marks, and the disk never fails
 	replicationState
 }
 
@@ -77,7 +77,7 @@ func (s *storage) open(p *process) {
 		s.changed[found.Prepared[i].Saga] = false
 		p.w.trace("node %d: saga %d was prepared", p.number, found.Prepared[i].ID)
 	}
-	if s.past, err = coordinator.NewPast(0, &found.State); err != nil {
+	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
 		p.w.fail("node %d: %v", p.number, err)
 	}
 }
@@ -200,18 +200,18 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	}
 	its := p.has(s.index, assigned)
 	delete(p.kept, s.index)
-	defer p.past.Came(s.index)
+	defer p.recoveredTxns.Came(s.index)
 	if !its {
 		kept.KS.Close()
 		return false
 	}
 	s.engine.Adopt(kept.KS, changelog.Kept, p.clock())
-	s.restore(p.past)
+	s.restore(p.recoveredTxns)
 	return true
 }
 
 // restore gives a shard its prepared sagas back.
-func (s *shardNode) restore(past *coordinator.Past) {
+func (s *shardNode) restore(past *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
 	if err := past.Restore(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
@@ -229,7 +229,7 @@ func (s *storage) drop(index int) {
 		delete(s.kept, index)
 		kept.KS.Close()
 		s.p.shard(index).engine.Changelog().Close()
-		s.past.Came(index)
+		s.recoveredTxns.Came(index)
 	}
 }
 

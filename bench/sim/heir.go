@@ -32,7 +32,7 @@ func (p *process) promoteAll(before, d *directory.Directory, then func()) {
 		if h.yield = yield; p.w.o.Whole {
 			p.applySwitchovers(before, d)
 		}
-		for _, f := range d.Former {
+		for _, f := range d.PreviousIncarnations {
 			if f.Member == p.number && f.Log != 0 && !p.dead {
 				p.recoveredState(f.Log)
 			}
@@ -271,7 +271,7 @@ func (w *World) checkSurvivors() {
 				r := at.replicas[w.arbiter.run[of]]
 				return r != nil && !r.ended && (r.busy() || a.IsIn(r.standby.Kept(i)))
 			}
-			if !in(d.Member(a.Primary).Process) && !slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Member == a.Primary && in(f.Process) }) {
+			if !in(d.Member(a.Primary).Process) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.Process) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
 			}
 		}

@@ -87,8 +87,8 @@ func (n *node) start() {
 	p.sagas = coordinator.New(p.env, base{p})
 	n.sagas = append(n.sagas, p.sagas)
 	p.sagas.SetPeers(links{p})
-	if p.past != nil {
-		p.past.Revive(p.sagas)
+	if p.recoveredTxns != nil {
+		p.recoveredTxns.Revive(p.sagas)
 	}
 	p.grouper = p.sagas.NewGrouper()
 	n.p = p

@@ -53,7 +53,7 @@ func (s *State) checkMembers() error {
 	if err := s.checkReplicas(); err != nil {
 		return err
 	}
-	for _, f := range s.former {
+	for _, f := range s.previous {
 		if s.ByNumber(f.Member) == nil || processes[f.Process] {
 			return fmt.Errorf("process %d, which has ended, is nobody's or runs", f.Process)
 		}

@@ -242,7 +242,7 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	s.recordLoss(loss)
 	if stale {
 		// A stale replica must not answer for the primary's transactions, because it would deny votes that it has missed.
-		s.dropFormer(dead.Number)
+		s.dropPrevious(dead.Number)
 	} else {
 		s.inherit(dead, promoted.Number)
 	}

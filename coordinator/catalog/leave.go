@@ -63,7 +63,7 @@ func (s *State) remove(m *Member) {
 		}
 	}
 	s.clearPreferredPrimary(n)
-	s.dropFormer(n)
+	s.dropPrevious(n)
 	s.dropReplicasOn(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }

@@ -34,8 +34,8 @@ func TestStaleReplicaPromotion(t *testing.T) {
 		t.Fatalf("the primary has restarted with empty shards: %+v", r)
 	}
 	apply(restored.Before(join, View{}))
-	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.former) > 0 {
-		t.Fatalf("%+v, former processes %v", a, s.former)
+	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.previous) > 0 {
+		t.Fatalf("%+v, former processes %v", a, s.previous)
 	}
 	want := []directory.Loss{{ID: 1, Kind: directory.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}
 	if err := restored.Restore(s.Snapshot()); err != nil || !slices.Equal(restored.losses, want) {

@@ -95,7 +95,7 @@ func TestRewind(t *testing.T) {
 	}
 	forget, _ := s.NewForget(id("a"), nil, 3)
 	apply(s.Before(forget, View{}))
-	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.former[0].Rewind != 100 {
-		t.Errorf("%+v, %+v", a, s.former)
+	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].Rewind != 100 {
+		t.Errorf("%+v, %+v", a, s.previous)
 	}
 }

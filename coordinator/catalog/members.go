@@ -92,7 +92,7 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 func (s *State) nextProcess() directory.Process {
 	for {
 		s.process = s.process%directory.MaxProcess + 1
-		if s.find(func(m *Member) bool { return m.Process == s.process }) == nil && !s.isFormer(s.process) &&
+		if s.find(func(m *Member) bool { return m.Process == s.process }) == nil && !s.isPrevious(s.process) &&
 			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.process }) {
 			return s.process
 		}

@@ -13,7 +13,7 @@ type processes struct {
 	process directory.Process // the last number that was given to one
 	// former have ended, but a member has their data, and what they have promised to sagas: theirs has come back with it,
 	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
-	former []directory.Former
+	previous []directory.PreviousIncarnation
 	// takeovers are the last ones. Directories share the list, too.
 	failovers []directory.Failover
 	mark      Mark // the last one in their logs
@@ -31,37 +31,37 @@ func (p *processes) ended(m *Member, kept bool) {
 	case m.Incarnation == 0: // another member has taken over from it
 		return
 	case !kept:
-		p.dropFormer(m.Number)
+		p.dropPrevious(m.Number)
 		return
 	}
-	former := append(slices.Clone(p.former), directory.Former{Process: m.Process, Member: m.Number})
-	p.former = former[max(0, len(former)-MaxFormer):]
+	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{Process: m.Process, Member: m.Number})
+	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
 func (p *processes) inherit(m *Member, heir directory.Number) {
-	former := append(slices.Clone(p.former), directory.Former{Process: m.Process, Member: m.Number, Rewind: m.Rewind})
-	for i := range former {
-		if f := &former[i]; f.Member == m.Number {
+	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{Process: m.Process, Member: m.Number, Rewind: m.Rewind})
+	for i := range previous {
+		if f := &previous[i]; f.Member == m.Number {
 			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.Process), m.Process
 		}
 	}
-	p.former = former[max(0, len(former)-MaxFormer):]
+	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // dropFormer forgets the former processes of a member: what they have promised is lost.
-func (p *processes) dropFormer(n directory.Number) {
-	var left []directory.Former // nil, as after a restart, if none is
-	for _, f := range p.former {
+func (p *processes) dropPrevious(n directory.Number) {
+	var left []directory.PreviousIncarnation // nil, as after a restart, if none is
+	for _, f := range p.previous {
 		if f.Member != n {
 			left = append(left, f)
 		}
 	}
-	p.former = left
+	p.previous = left
 }
 
-func (p *processes) isFormer(n directory.Process) bool {
-	return slices.ContainsFunc(p.former, func(f directory.Former) bool { return f.Process == n })
+func (p *processes) isPrevious(n directory.Process) bool {
+	return slices.ContainsFunc(p.previous, func(f directory.PreviousIncarnation) bool { return f.Process == n })
 }
 
 func (p *processes) encode(e *troupev1.CatalogSnapshot) {
@@ -74,7 +74,7 @@ func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.Silent, Shards: uint32(t.Shards),
 		})
 	}
-	for _, f := range p.former {
+	for _, f := range p.previous {
 		e.Former = append(e.Former, &troupev1.CatalogFormer{
 			Process: uint32(f.Process), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.Rewind,
 		})
@@ -84,7 +84,7 @@ func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 // restore reads what encode has written; false: it makes no sense.
 func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxProcess || len(e.GetFormer()) > MaxFormer {
+	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxProcess || len(e.GetFormer()) > MaxPreviousIncarnations {
 		return false
 	}
 	p.process = directory.Process(e.GetProcess())
@@ -100,7 +100,7 @@ func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
 		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > directory.MaxProcess || f.GetMember() > MaxMembers {
 			return false
 		}
-		p.former = append(p.former, directory.Former{
+		p.previous = append(p.previous, directory.PreviousIncarnation{
 			Process: directory.Process(f.GetProcess()), Member: directory.Number(f.GetMember()),
 			As: directory.Process(f.GetAs()), Log: directory.Process(f.GetLog()), Rewind: f.GetRewind(),
 		})

@@ -273,7 +273,7 @@ func show(s *State) string {
 			}
 		}
 	}
-	for _, f := range s.former {
+	for _, f := range s.previous {
 		fmt.Fprintf(&b, "process %d was member %d", f.Process, f.Member)
 		if f.As != 0 {
 			fmt.Fprintf(&b, " as %d by the log of %d", f.As, f.Log)

@@ -74,7 +74,7 @@ func TestTakeOver(t *testing.T) {
 	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
 	d := heir.Directory()
 	if answers, as := d.Heir(was.Process); answers.Number != d.Self || as != was.Process || d.Member(was.Number).State != directory.Down {
-		t.Errorf("%+v, %+v", d.Former, d.Members)
+		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := heir.Cover(within(t), heir.has()); err != nil {
 		t.Error(err)

@@ -65,7 +65,7 @@ type stripe struct {
 	live map[engine.SagaID]*participant
 	eras map[directory.Process]*era
 	now  int64 // of the last Tick
-	past
+	recoveredOutcomes
 }
 
 // New returns the participants of a node; of is 0. Or it returns those of a process of another node, of, that has

@@ -9,7 +9,7 @@ import (
 )
 
 // past is what the node's log says of an earlier process.
-type past struct {
+type recoveredOutcomes struct {
 	committed map[engine.SagaID]uint64 // attempts that others may still ask for
 	all       int64                    // since when no member is missing that may ask
 }

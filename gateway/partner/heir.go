@@ -41,13 +41,13 @@ func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
 // load is Take for a copy that an earlier process of this node has left on the disk.
 func (h promoter) load(d *directory.Directory, of directory.Process) (*replay.State, error) {
 	epochs := takeover.Shards(d, of, 0)
-	at := slices.IndexFunc(d.Former, func(f directory.Former) bool { return f.Process == of })
+	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Process == of })
 	if len(epochs) == 0 || at < 0 || !slices.Contains(Stored(h.o.Disk.Dir), of) {
 		return nil, nil
 	}
 	h.holders().EndHolders(d, of)
 	h.o.Logger.Warn("this node takes shards over from a copy on its disk, and serves nothing until it has read that", "shards", len(epochs))
-	f, l, err := loadFiles(folder(h.o.Disk.Dir, of), d.Former[at].Rewind)
+	f, l, err := loadFiles(folder(h.o.Disk.Dir, of), d.PreviousIncarnations[at].Rewind)
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ func newTrio(t *testing.T, behind int) *trio {
 func (r *trio) assign(owner directory.Number, epoch uint64, promoted directory.Process) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
-	d.Former = []directory.Former{{Process: 1, Member: owner, Log: promoted}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: owner, Log: promoted}}
 	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, PromotedFrom: promoted, Bare: true}
 	a.Holders[0] = 3
 	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
@@ -113,11 +113,11 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.LastProcess = d.Epoch+1, 3, 4
 	d.Members = []directory.Member{{Number: 1, Process: 4}, {Number: 2, Process: 2}, {Number: 3, Process: 3}}
-	d.Former = []directory.Former{{Process: 1, Member: 2, As: 1, Log: 1}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: 2, As: 1, Log: 1}}
 	r.partner.mu.Lock()
 	r.partner.prune(&d)
 	r.partner.mu.Unlock()
-	d.Former = []directory.Former{{Process: 1, Member: 3, As: 1, Log: 2}, {Process: 2, Member: 3, As: 2, Log: 2}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: 3, As: 1, Log: 2}, {Process: 2, Member: 3, As: 2, Log: 2}}
 	r.where.Advance(&d)
 	all, err := r.partner.Take(2)
 	if id.Of = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {

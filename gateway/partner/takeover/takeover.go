@@ -105,7 +105,7 @@ func gather(d *directory.Directory, of directory.Process, c Replica, copies Repl
 		return c.End()
 	}
 	links.EndHolders(d, of)
-	for _, f := range slices.Backward(d.Former) { // it has died before it shared what it took over itself
+	for _, f := range slices.Backward(d.PreviousIncarnations) { // it has died before it shared what it took over itself
 		before := copies(f.Process)
 		if f.Log != of || f.Process == of || before == nil {
 			continue
@@ -123,7 +123,7 @@ func gather(d *directory.Directory, of directory.Process, c Replica, copies Repl
 // recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
 // without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
 func recall(d *directory.Directory, of directory.Process, copies ReplicaLookup) (committed []replay.Outcome) {
-	for _, f := range d.Former {
+	for _, f := range d.PreviousIncarnations {
 		before := copies(f.Process)
 		if f.Log != of || f.Process == of || f.As != f.Process || before == nil {
 			continue
@@ -221,13 +221,13 @@ func extend(l Log, s *Share) {
 // Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
 func Needed(d *directory.Directory, of directory.Process) bool {
 	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().Process) }
-	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Log == of && f.Member == d.Self }) ||
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Log == of && f.Member == d.Self }) ||
 		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
 }
 
 // Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
 func Recalled(d *directory.Directory, of directory.Process) bool {
-	return slices.ContainsFunc(d.Former, func(f directory.Former) bool { return f.Process == of && f.As == of }) &&
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Process == of && f.As == of }) &&
 		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.HandedOver() })
 }
