@@ -51,18 +51,18 @@ func New(env *saga.Env, base Base) *Coordinators {
 		env: env, base: base,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
 	}
-	n.participants.own = participant.New(host{n, 0}, 0, saga.ProcessOf)
+	n.participants.own = participant.New(host{n, 0}, 0, saga.IncarnationOf)
 	return n
 }
 
 // host is the participant.Host of a node, or of a process of another one that it has taken over.
 type host struct {
 	n  *Coordinators
-	of directory.Process // 0: the node's own
+	of directory.IncarnationID // 0: the node's own
 }
 
 // Self implements participant.Host.
-func (h host) Self() directory.Process { return cmp.Or(h.of, h.n.env.Process()) }
+func (h host) Self() directory.IncarnationID { return cmp.Or(h.of, h.n.env.Incarnation()) }
 
 // Do implements participant.Host.
 func (h host) Do(t *engine.Task) { h.n.base.Do(t) }
@@ -74,7 +74,7 @@ func (h host) Prefetch(id engine.SagaID, work []engine.Work) int { return h.n.ba
 func (h host) Tell(a *engine.Answer) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
-func (h host) Ask(to directory.Process, o *engine.Order) {
+func (h host) Ask(to directory.IncarnationID, o *engine.Order) {
 	if m, _ := h.n.env.Where.Load().Heir(to); m != nil {
 		o.Now = h.n.base.Now()
 		h.n.order(nil, m.Number, to, o)
@@ -82,7 +82,7 @@ func (h host) Ask(to directory.Process, o *engine.Order) {
 }
 
 // Standing implements participant.Host.
-func (h host) Standing(p directory.Process) participant.Standing {
+func (h host) Standing(p directory.IncarnationID) participant.Standing {
 	d := h.n.env.Where.Load()
 	if m := d.Of(p); m != nil || !d.Gone(p) {
 		return h.standing(d, m)
@@ -91,7 +91,7 @@ func (h host) Standing(p directory.Process) participant.Standing {
 }
 
 // Heir implements participant.Host.
-func (h host) Heir(p directory.Process) (directory.Process, participant.Standing) {
+func (h host) Heir(p directory.IncarnationID) (directory.IncarnationID, participant.Standing) {
 	d := h.n.env.Where.Load()
 	m, as := d.Heir(p)
 	switch {

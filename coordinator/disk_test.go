@@ -47,7 +47,7 @@ func TestKept(t *testing.T) {
 			}
 			r.d = directory.Directory{
 				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-				Members: []directory.Member{{Number: 1, Process: 1, Incarnation: 1}, {Number: 2, Process: 2, Incarnation: 1}},
+				Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 			}
 			r.next(func(d *directory.Directory) { d.Assignments = []directory.Assignment{c.now} })
 			r.is(c.keys >= 0, 5, c.keys)

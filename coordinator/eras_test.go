@@ -79,7 +79,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 func vote(r *rig, runs []*engine.Order) {
 	for i, run := range runs {
 		r.sagas.Take(&engine.Answer{
-			Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.Process(i + 2),
+			Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
 			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
 		})
 	}

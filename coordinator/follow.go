@@ -38,7 +38,7 @@ func (n *Node) Follow(d *directory.Directory) bool {
 			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
-			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.PromotedFrom == d.Me().Process
+			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.PromotedFrom == d.Me().IncarnationID
 			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}

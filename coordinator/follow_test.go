@@ -23,7 +23,7 @@ func newFollowing(t *testing.T, p directory.Assignment) *following {
 	r := &following{rig: newRig(t, 1)}
 	r.d = directory.Directory{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-		Members: []directory.Member{{Number: 1, Process: 1, Incarnation: 1}, {Number: 2, Process: 2, Incarnation: 1}},
+		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 	}
 	r.next(func(d *directory.Directory) { d.Assignments = []directory.Assignment{p} })
 	return r
@@ -224,7 +224,7 @@ func TestLogUsesPatches(t *testing.T) {
 	r := &following{rig: newLoggingRig(t, 1, log)}
 	r.d = directory.Directory{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Primary: 1, Epoch: 1}},
-		Members: []directory.Member{{Number: 1, Process: 1, Incarnation: 1}},
+		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
 	}
 	set := func(field int) uint64 {
 		before := log.Last()

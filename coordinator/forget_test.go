@@ -17,7 +17,7 @@ type byHand struct {
 	last engine.Order
 }
 
-func (h *byHand) Order(to directory.Number, p directory.Process, o *engine.Order) *engine.Answer {
+func (h *byHand) Order(to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
 	h.last = *o
 	return h.r.sagas.order(nil, to, p, o)
 }
@@ -25,7 +25,7 @@ func (*byHand) Post(func())                   {}
 func (*byHand) Blocked(*saga.Blocked)         {}
 func (*byHand) Reply(*reply.Writer, []func()) {}
 
-func (h *byHand) says(from directory.Process, a engine.Answer) {
+func (h *byHand) says(from directory.IncarnationID, a engine.Answer) {
 	a.Saga, a.Attempt, a.From = h.last.Saga, h.last.Attempt, from
 	h.Answer(&a)
 }
@@ -53,8 +53,8 @@ func (r *rig) change(f func(*directory.Directory)) {
 func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 	r, p := newPeerRig(t)
 	r.change(func(d *directory.Directory) {
-		d.Members[2].State, d.LastProcess = directory.Up, 4
-		d.Members = append(d.Members, directory.Member{Number: 4, Process: 4})
+		d.Members[2].State, d.LastIncarnationID = directory.Up, 4
+		d.Members = append(d.Members, directory.Member{Number: 4, IncarnationID: 4})
 		d.Assignments[nowhere] = directory.Assignment{Primary: 4, Epoch: 1}
 	})
 	h := &byHand{r: r}
@@ -64,7 +64,7 @@ func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 }
 
 func (h *byHand) allVote() {
-	for from := range directory.Process(3) {
+	for from := range directory.IncarnationID(3) {
 		h.says(from+2, engine.Answer{Kind: engine.AnswerRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
 	}
 }
@@ -89,7 +89,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 func TestDebtIsToTheHeir(t *testing.T) {
 	h, p := preparedThree(t)
 	h.r.change(func(d *directory.Directory) {
-		d.Members[1].Process, d.LastProcess, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{Process: 2, Member: 2}}
+		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()
 	h.says(5, engine.Answer{Kind: engine.AnswerCommitted})

@@ -136,7 +136,7 @@ func (c *instance) crashed() {
 }
 
 // Order implements saga.Port.
-func (c *instance) Order(to directory.Number, p directory.Process, o *engine.Order) *engine.Answer {
+func (c *instance) Order(to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
 	return c.n.order(c.driver, to, p, o)
 }
 

@@ -29,8 +29,8 @@ type Node struct {
 	o        Options
 	handlers []engine.Handler
 	coldKeys int64
-	promoted map[directory.Process]*RecoveredState // of processes of other nodes, by Follow
-	filled   bool                                  // the shards have data of a file, and no directory of a cluster was followed yet
+	promoted map[directory.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
+	filled   bool                                        // the shards have data of a file, and no directory of a cluster was followed yet
 }
 
 // Options make a Node.
@@ -56,10 +56,10 @@ type Options struct {
 	Kept     func(shard int) Kept // see there, nil: there is no disk
 	// TakeOver returns what this node's copy of another node's log has, whose process has ended, and brings back the participants
 	// of its sagas. It is called once for a process; nil: there are no copies.
-	Promote func(directory.Process) *RecoveredState
+	Promote func(directory.IncarnationID) *RecoveredState
 	// HandedOver returns copies of these shards, which a process of another node has handed over to this one, and whose log
 	// this one has a copy of; nil: there are no copies.
-	HandedOver func(of directory.Process, shards []int) map[int]replay.Shard
+	HandedOver func(of directory.IncarnationID, shards []int) map[int]replay.Shard
 	// Parted takes what a shard had whose last epoch here was this one, when this node has handed it over; nil: nobody needs it.
 	Parted func(shard int, epoch uint64, ks *keyspace.Keyspace)
 }

@@ -35,13 +35,13 @@ const orderKeys = 500_000
 func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 	const keys, orders = 100, 256
 	rng := rand.New(rand.NewPCG(1, 2))
-	process := r.node.Env.Process()
+	process := r.node.Env.Incarnation()
 	list := make([][]byte, orders)
 	for i := range list {
 		o := r.order(rng, name, keys, orderKeys)
 		o.Saga, o.Attempt = r.node.Env.NewID(r.now), 1
 		if name == "SET" {
-			o.Prepare = []directory.Process{process, process + 1}
+			o.Prepare = []directory.IncarnationID{process, process + 1}
 		}
 		list[i] = wire.AppendOrder(nil, &o)
 	}

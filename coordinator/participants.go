@@ -16,13 +16,13 @@ import (
 // the node has taken over: a saga may have one of each, of which one was prepared and the other was not.
 type participants struct {
 	own   *participant.Participants
-	taken atomic.Pointer[map[directory.Process]*participant.Participants] // replaced, never changed
-	mu    sync.Mutex                                                      // held by who replaces it
+	taken atomic.Pointer[map[directory.IncarnationID]*participant.Participants] // replaced, never changed
+	mu    sync.Mutex                                                            // held by who replaces it
 }
 
 // of returns the participants that keep the promises of a process of another node; 0: the node's own. It returns nil if the node
 // has not taken that process over.
-func (s *participants) of(p directory.Process) *participant.Participants {
+func (s *participants) of(p directory.IncarnationID) *participant.Participants {
 	if p == 0 {
 		return s.own
 	}
@@ -43,13 +43,13 @@ func (s *participants) each(f func(*participant.Participants)) {
 }
 
 // takeOver makes participants for a process whose promises n takes over, and returns them; 0: the node's own. They sleep.
-func (s *participants) takeOver(p directory.Process, n *Coordinators) *participant.Participants {
+func (s *participants) takeOver(p directory.IncarnationID, n *Coordinators) *participant.Participants {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.of(p)
 	if all == nil {
-		all = participant.New(host{n, p}, p, saga.ProcessOf)
-		taken := map[directory.Process]*participant.Participants{p: all}
+		all = participant.New(host{n, p}, p, saga.IncarnationOf)
+		taken := map[directory.IncarnationID]*participant.Participants{p: all}
 		if before := s.taken.Load(); before != nil {
 			maps.Copy(taken, *before)
 		}

@@ -19,7 +19,7 @@ import (
 // last one, or another node's whose shards this one has taken over. The participants come back once all shards are there
 // that the log has. Until then orders to them count as lost.
 type RecoveredTxns struct {
-	of        directory.Process // of another node; 0: of this one
+	of        directory.IncarnationID // of another node; 0: of this one
 	prepared  []prepared
 	committed []changelog.Saga
 	branches  map[int][]engine.Prepared // by shard
@@ -36,7 +36,7 @@ type prepared struct {
 }
 
 // NewPast returns what the log of a process says of sagas: of another node's, or of this node's last one, with of 0.
-func NewRecoveredTxns(of directory.Process, found *replay.State) (*RecoveredTxns, error) {
+func NewRecoveredTxns(of directory.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
 	p := &RecoveredTxns{of: of, branches: map[int][]engine.Prepared{}, shards: map[int]bool{}}
 	for i := range found.Shards {
 		p.shards[i] = true
@@ -130,12 +130,12 @@ var makers = shard.Makers()
 
 // Revive brings the participants back. For this node's last process call it before anybody else uses n.
 func (p *RecoveredTxns) Revive(n *Coordinators) {
-	all := map[directory.Process]*participant.Participants{p.of: n.participants.takeOver(p.of, n)}
+	all := map[directory.IncarnationID]*participant.Participants{p.of: n.participants.takeOver(p.of, n)}
 	for _, was := range p.prepared {
 		all[was.Of] = n.participants.takeOver(was.Of, n)
 	}
 	for _, id := range p.committed {
-		of := directory.Process(id.Of)
+		of := directory.IncarnationID(id.Of)
 		all[of] = n.participants.takeOver(of, n)
 		all[of].Remember(id, n.base.Now()) // at once, for checkpoints
 	}
@@ -164,7 +164,7 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 
 // Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
 // only once that log was read, by this process or an earlier one: until then a no could be against a promise.
-func (n *Coordinators) AdoptWithoutVotes(log directory.Process) {
+func (n *Coordinators) AdoptWithoutVotes(log directory.IncarnationID) {
 	d := n.env.Where.Load()
 	for _, f := range d.PreviousIncarnations {
 		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {

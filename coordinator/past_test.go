@@ -14,12 +14,12 @@ func TestTwoTakeovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Where.Load()
 	d.Epoch++
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 7, Member: 1, As: 7, Log: 7}, {Process: 8, Member: 1, As: 8, Log: 8}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, As: 7, Log: 7}, {IncarnationID: 8, Member: 1, As: 8, Log: 8}}
 	r.node.Follow(&d)
-	answers := func(p directory.Process) bool {
+	answers := func(p directory.IncarnationID) bool {
 		return r.sagas.Order(&engine.Order{Kind: engine.OrderAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
-	for _, of := range []directory.Process{0, 7} {
+	for _, of := range []directory.IncarnationID{0, 7} {
 		past, err := NewRecoveredTxns(of, &replay.State{})
 		if err != nil {
 			t.Fatal(err)

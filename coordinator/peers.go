@@ -36,11 +36,11 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // order sends an order to the participant at a member's process, and returns the answer if
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
-func (n *Coordinators) order(d Driver, to directory.Number, p directory.Process, o *engine.Order) *engine.Answer {
+func (n *Coordinators) order(d Driver, to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
 	where := n.env.Where.Load()
 	m := where.Member(to)
 	heir, as := where.Heir(p)
-	switch taken := heir != nil && as != heir.Process; {
+	switch taken := heir != nil && as != heir.IncarnationID; {
 	case taken && o.Kind == engine.OrderRun:
 		return moved(o)
 	case taken && to == where.Self && heir.Number != to:
@@ -99,13 +99,13 @@ const reachPatience = 5000
 func (n *Coordinators) Order(o *engine.Order) *engine.Answer {
 	a := n.participants.take(o)
 	if a != nil {
-		sign(a, cmp.Or(o.To, n.env.Process()))
+		sign(a, cmp.Or(o.To, n.env.Incarnation()))
 	}
 	return a
 }
 
 // sign notes in an answer whose it is.
-func sign(a *engine.Answer, from directory.Process) {
+func sign(a *engine.Answer, from directory.IncarnationID) {
 	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
 	if a.From != from {
 		a.From = from
@@ -119,12 +119,12 @@ func (n *Coordinators) Fence() {
 
 // Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
 // this node to the saga's coordinator.
-func (n *Coordinators) Answer(a *engine.Answer) { n.sendResponse(a, n.env.Process()) }
+func (n *Coordinators) Answer(a *engine.Answer) { n.sendResponse(a, n.env.Incarnation()) }
 
 // tell sends the answer of a process's participant to its saga's coordinator.
-func (n *Coordinators) sendResponse(a *engine.Answer, from directory.Process) {
-	to := saga.ProcessOf(a.Saga)
-	if sign(a, from); to == n.env.Process() {
+func (n *Coordinators) sendResponse(a *engine.Answer, from directory.IncarnationID) {
+	to := saga.IncarnationOf(a.Saga)
+	if sign(a, from); to == n.env.Incarnation() {
 		n.Take(a)
 		return
 	}

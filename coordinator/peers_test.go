@@ -102,7 +102,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	r.sagas.SetPeers(p)
 	d := &directory.Directory{
 		Slots: directory.Even(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
-		Members:     []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}, {Number: 3, Process: 3, Standing: directory.Standing{State: directory.Down}}},
+		Members:     []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Standing: directory.Standing{State: directory.Down}}},
 		Assignments: []directory.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
 	}
 	r.node.Follow(d)
@@ -139,12 +139,12 @@ func sagaOf(node directory.Number, n int) engine.SagaID {
 func TestOrdersFindTheirParticipant(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
-	order := func(to directory.Number, process directory.Process) *engine.Answer {
+	order := func(to directory.Number, process directory.IncarnationID) *engine.Answer {
 		return r.sagas.order(nil, to, process, &engine.Order{Kind: engine.OrderAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
 		to      directory.Number
-		process directory.Process
+		process directory.IncarnationID
 		want    engine.AnswerKind
 	}{{1, 1, engine.AnswerAborted}, {3, 3, engine.AnswerDown}, {0, 0, engine.AnswerLost}, {2, 1 << 13, engine.AnswerLost}} {
 		if a := order(c.to, c.process); a == nil || a.Kind != c.want {

@@ -17,7 +17,7 @@ type RecoveredState struct {
 }
 
 // NewRemains returns what was found of a process of another node; 0: of this node's last one.
-func NewRecoveredState(of directory.Process, found *replay.State) (*RecoveredState, error) {
+func NewRecoveredState(of directory.IncarnationID, found *replay.State) (*RecoveredState, error) {
 	past, err := NewRecoveredTxns(of, found)
 	if err != nil {
 		return nil, err
@@ -44,13 +44,13 @@ func (r *RecoveredState) Take(shard int) Kept {
 func (r *RecoveredState) Revive(n *Coordinators) { r.past.Revive(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
-func (n *Node) promotedState(d *directory.Directory, of directory.Process) *RecoveredState {
+func (n *Node) promotedState(d *directory.Directory, of directory.IncarnationID) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
 	r := n.o.Promote(of) // nil, if an earlier process of this node has taken it over
 	if n.promoted == nil {
-		n.promoted = map[directory.Process]*RecoveredState{}
+		n.promoted = map[directory.IncarnationID]*RecoveredState{}
 	}
 	n.promoted[of] = r
 	if r != nil {
@@ -60,7 +60,7 @@ func (n *Node) promotedState(d *directory.Directory, of directory.Process) *Reco
 }
 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
-func (r *RecoveredState) Keep(d *directory.Directory, of directory.Process) {
+func (r *RecoveredState) Keep(d *directory.Directory, of directory.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
 			kept := r.Take(i)
@@ -70,8 +70,8 @@ func (r *RecoveredState) Keep(d *directory.Directory, of directory.Process) {
 }
 
 // handedOver returns what processes of other nodes have handed over to this one since before.
-func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]*RecoveredState {
-	shards := map[directory.Process][]int{}
+func (n *Node) handedOver(before, d *directory.Directory) map[directory.IncarnationID]*RecoveredState {
+	shards := map[directory.IncarnationID][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
@@ -80,7 +80,7 @@ func (n *Node) handedOver(before, d *directory.Directory) map[directory.Process]
 	if n.o.HandedOver == nil {
 		return nil
 	}
-	all := map[directory.Process]*RecoveredState{}
+	all := map[directory.IncarnationID]*RecoveredState{}
 	for of, list := range shards { // the order has no effect
 		found := n.o.HandedOver(of, list)
 		for i, s := range found {

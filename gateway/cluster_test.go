@@ -41,7 +41,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i + 1), Process: directory.Process(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{SlotsPort: g.SlotsAddr().Port}, StreamPort: port, Incarnation: uint64(i + 1),
 		})
 	}

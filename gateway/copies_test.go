@@ -156,7 +156,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	before := owner.Node.Env.Where.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
-	d.Me().Process, d.Me().Incarnation = d.LastProcess+1, 0
+	d.Me().IncarnationID, d.Me().Incarnation = d.LastIncarnationID+1, 0
 	for i := range d.Assignments {
 		d.Assignments[i].Primary = heir.Node.Env.Where.Load().Self
 	}
@@ -166,7 +166,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	}
 	owner.Log().Pass()
 	time.Sleep(100 * time.Millisecond) // for what must not come
-	has, err := heir.TakeCopy(before.Me().Process)
+	has, err := heir.TakeCopy(before.Me().IncarnationID)
 	if err != nil || has == nil {
 		t.Fatal("there is no copy: ", err)
 	}
@@ -193,7 +193,7 @@ func TestCopies(t *testing.T) {
 			g.Log().Pass()
 			return g.Log().Safe() == g.Log().Last()
 		})
-		has, err := nodes[1-i].TakeCopy(d.Members[i].Process)
+		has, err := nodes[1-i].TakeCopy(d.Members[i].IncarnationID)
 		if err != nil || has == nil {
 			t.Fatal("there is no copy: ", err)
 		}

@@ -256,9 +256,9 @@ func (g *Gateway) prepare(cfg *Config) error {
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
 	if cfg.Cluster != nil {
-		o.Promote = func(of directory.Process) *coordinator.RecoveredState { return g.promoteOnFailover(of) }
+		o.Promote = func(of directory.IncarnationID) *coordinator.RecoveredState { return g.promoteOnFailover(of) }
 		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
-		o.HandedOver = func(of directory.Process, shards []int) map[int]replay.Shard {
+		o.HandedOver = func(of directory.IncarnationID, shards []int) map[int]replay.Shard {
 			return g.promoteOnSwitchover(of, shards)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // takeOver is coordinator.Options.TakeOver.
-func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.RecoveredState {
+func (g *Gateway) promoteOnFailover(of directory.IncarnationID) *coordinator.RecoveredState {
 	found, err := g.storage.replication.Take(of)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
@@ -52,7 +52,7 @@ func (g *Gateway) promoteOnFailover(of directory.Process) *coordinator.Recovered
 }
 
 // handedOver is coordinator.Options.HandedOver.
-func (g *Gateway) promoteOnSwitchover(of directory.Process, shards []int) map[int]replay.Shard {
+func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) map[int]replay.Shard {
 	found, err := g.storage.replication.Hand(of, shards)
 	if err != nil {
 		g.log.Error("another node has handed shards over, and this one's copy of them is of no use: they stay closed", "error", err)

@@ -140,13 +140,13 @@ func (p *power) secured(layout uint64) bool {
 func (p *power) Marked() bool { return p.s != nil && p.policy() == persist.EverySecond }
 
 // Ready implements marks.Disk.
-func (p *power) Ready(process directory.Process, layout uint64) bool {
-	return p.s != nil && p.g.Node.Env.Process() == process && p.secured(layout)
+func (p *power) Ready(process directory.IncarnationID, layout uint64) bool {
+	return p.s != nil && p.g.Node.Env.Incarnation() == process && p.secured(layout)
 }
 
 // Keep implements marks.Disk.
 func (p *power) Keep(ctx context.Context, m *catalog.Mark) (copies bool, err error) {
-	p.s.logger.Debug("the log is made durable", "position", m.Of(p.g.Node.Env.Process()).Position)
+	p.s.logger.Debug("the log is made durable", "position", m.Of(p.g.Node.Env.Incarnation()).Position)
 	if err := p.s.sync(); err != nil {
 		return false, err
 	}
@@ -188,7 +188,7 @@ func (s *storage) RestartInfo() catalog.RestartInfo {
 }
 
 // Handed implements cluster.Disk.
-func (s *storage) Handed(by directory.Process, epochs map[int]uint64) error {
+func (s *storage) Handed(by directory.IncarnationID, epochs map[int]uint64) error {
 	all, err := partner.Handed(filepath.Join(s.dir, replicasDir), by, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -67,7 +67,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, directory.Member{
-			Number: directory.Number(i + 1), Process: directory.Process(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, StreamPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}

@@ -55,7 +55,7 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 // Follow makes the node follow a newer directory. Calls must not overlap.
 func (g *Gateway) Follow(d *directory.Directory) {
 	before := g.Node.Env.Where.Load()
-	if p, was, is := g.storage.replication, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.Process != was.Process) {
+	if p, was, is := g.storage.replication, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
 		p.CloseLinks()
 	}
 	if g.Node.Follow(d) {

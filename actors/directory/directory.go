@@ -14,10 +14,10 @@ const MaxMembers = 1<<10 - 1
 
 // Process is the number of a member's process, from 1 on: another one at each start, and
 // nobody else's before MaxProcess others have started. 0 is none.
-type Process uint16
+type IncarnationID uint16
 
 // MaxProcess bounds the numbers of processes: identities of sagas have 14 bits for one.
-const MaxProcess = 1<<14 - 1
+const MaxIncarnationID = 1<<14 - 1
 
 // DefaultCopies is how many processes are to have a shard's data where the setting `copies` was never set.
 const DefaultReplicationFactor = 2
@@ -34,8 +34,8 @@ const MaxReplicationFactor = 5
 
 // Copy is a process that has all of another one's log, and so the data of its shards.
 type Replica struct {
-	Member  Number
-	Process Process
+	Member        Number
+	IncarnationID IncarnationID
 }
 
 // State is what the catalog says of a member.
@@ -71,7 +71,7 @@ type Member struct {
 	// the last one is gone.
 	Incarnation uint64
 	// Process is the catalog's number for Incarnation.
-	Process Process
+	IncarnationID IncarnationID
 	Abilities
 	Standing
 	// Copies are those of the log of its present process that are in sync: each has all that was ever called safe, but
@@ -104,12 +104,12 @@ func (m *Member) Takes() bool { return m.State == Up && !m.Witness }
 
 // Copied tells whether the process of another member has a copy of m's log that is in sync.
 func (m *Member) HasInSyncReplica(by *Member) bool {
-	return by.Process != 0 && slices.Contains(m.InSync[:], Replica{by.Number, by.Process})
+	return by.IncarnationID != 0 && slices.Contains(m.InSync[:], Replica{by.Number, by.IncarnationID})
 }
 
 // HasStaleReplica reports whether the process of another member is one of m's stale replicas.
 func (m *Member) HasStaleReplica(by *Member) bool {
-	return by.Process != 0 && slices.Contains(m.Stale[:], Replica{by.Number, by.Process})
+	return by.IncarnationID != 0 && slices.Contains(m.Stale[:], Replica{by.Number, by.IncarnationID})
 }
 
 // Standing is what the catalog says of a member, and since when.
@@ -157,12 +157,12 @@ type Assignment struct {
 	StaleEpoch uint64
 	// Taken is the process whose log the owner's process has a copy of, which has the shard's data; 0: it has the data in
 	// another way. Since and Brought are then those of the process that was taken over.
-	PromotedFrom Process
+	PromotedFrom IncarnationID
 	// Bare tells that copies of the owner's log may lack the shard's data. It is true after the owner has taken it over,
 	// until they were given it.
 	Bare bool
 	// Holders are the copies that have a Bare shard all the same, and zero values.
-	Holders [MaxReplicationFactor - 1]Process
+	Holders [MaxReplicationFactor - 1]IncarnationID
 	// Lender is the member that has lent the shard for the time of its rest, 0: none has.
 	PreferredPrimary Number
 	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
@@ -178,7 +178,7 @@ func (a *Assignment) HandedOver() bool { return a.PromotedFrom != 0 && a.Since =
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
 // In tells whether the shard is in the copy of its owner's log that a process has.
-func (a *Assignment) In(replica Process) bool {
+func (a *Assignment) In(replica IncarnationID) bool {
 	return !a.Bare || slices.Contains(a.Holders[:], replica)
 }
 
@@ -214,7 +214,7 @@ type Directory struct {
 	// upgraded.
 	Mixed bool
 	// LastProcess is the number that was given last to a member's process.
-	LastProcess Process
+	LastIncarnationID IncarnationID
 	// Former are processes that have ended, and whose data and promises a member still has.
 	PreviousIncarnations []PreviousIncarnation
 	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
@@ -242,13 +242,13 @@ type Failover struct {
 // Former is a process that has ended, with the member that has its data: its own, which has come back with it, or one
 // that has taken over from it.
 type PreviousIncarnation struct {
-	Process Process
-	Member  Number
+	IncarnationID IncarnationID
+	Member        Number
 	// As is 0 if the member's present process answers for it, as it has its data from the disk. Else the member answers for
 	// it apart, under this number, as it has taken it over.
-	As Process
+	As IncarnationID
 	// Log is the process whose log the member has its promises from, as it has taken that over; 0: from its own disk.
-	Log Process
+	Log IncarnationID
 	// Rewind is as in Standing.
 	Rewind uint64
 }
@@ -288,9 +288,9 @@ func (m *Member) knows(command uint16) bool {
 }
 
 // Of returns the member that a process is of, nil if it is gone or not known yet.
-func (d *Directory) Of(p Process) *Member {
+func (d *Directory) Of(p IncarnationID) *Member {
 	for i := range d.Members {
-		if d.Members[i].Process == p && p != 0 {
+		if d.Members[i].IncarnationID == p && p != 0 {
 			return &d.Members[i]
 		}
 	}
@@ -300,14 +300,14 @@ func (d *Directory) Of(p Process) *Member {
 // Heir returns the member that answers for what a process has promised, and as which process it does: it runs there, or did, and the
 // member has its data from a disk and answers as its present process; or the member has taken it over, and answers for it apart. It is
 // nil if there is none, or the process is not known yet.
-func (d *Directory) Heir(p Process) (m *Member, as Process) {
+func (d *Directory) Heir(p IncarnationID) (m *Member, as IncarnationID) {
 	if m := d.Of(p); m != nil {
 		return m, p
 	}
 	for _, f := range d.PreviousIncarnations {
-		if f.Process == p {
+		if f.IncarnationID == p {
 			if m = d.Member(f.Member); m != nil && f.As == 0 {
-				return m, m.Process
+				return m, m.IncarnationID
 			}
 			return m, f.As
 		}
@@ -326,8 +326,8 @@ func (d *Directory) InSync(n Number) (all []*Member) {
 		return nil
 	}
 	for _, c := range m.InSync {
-		lacks := func(a Assignment) bool { return a.Primary == n && !a.In(c.Process) }
-		if by := d.Member(c.Member); by != nil && by.Process == c.Process && by.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
+		lacks := func(a Assignment) bool { return a.Primary == n && !a.In(c.IncarnationID) }
+		if by := d.Member(c.Member); by != nil && by.IncarnationID == c.IncarnationID && by.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
 			all = append(all, by)
 		}
 	}
@@ -348,9 +348,9 @@ func (d *Directory) Spare() int {
 
 // Gone tells whether a process has ended, though its data may not be lost: see Heir. One of which this
 // directory does not know yet has not.
-func (d *Directory) Gone(p Process) bool {
-	const half = (MaxProcess + 1) / 2 // numbers are used again, but not soon
-	since := (p - d.LastProcess) & MaxProcess
+func (d *Directory) Gone(p IncarnationID) bool {
+	const half = (MaxIncarnationID + 1) / 2 // numbers are used again, but not soon
+	since := (p - d.LastIncarnationID) & MaxIncarnationID
 	return d.Of(p) == nil && (since == 0 || since >= half)
 }
 
@@ -370,7 +370,7 @@ func (d *Directory) Mine(shard int) bool { return d.Assignments[shard].Primary =
 
 // Single returns the directory of a node that is alone: it owns all shards.
 func Single(slots *Slots) *Directory {
-	d := &Directory{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, Process: 1}}, Assignments: make([]Assignment, slots.Shards())}
+	d := &Directory{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}}, Assignments: make([]Assignment, slots.Shards())}
 	for i := range d.Assignments {
 		d.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
 	}

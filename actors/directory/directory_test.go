@@ -69,14 +69,14 @@ func TestSurvives(t *testing.T) {
 	}{
 		{"a copy", func(*Directory) {}, true},
 		{"none", func(d *Directory) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
-		{"its process is another one by now", func(d *Directory) { d.Members[1].Process = 9 }, false},
+		{"its process is another one by now", func(d *Directory) { d.Members[1].IncarnationID = 9 }, false},
 		{"it is down", func(d *Directory) { d.Members[1].State = Down }, false},
 		{"it leaves", func(d *Directory) { d.Members[1].State = Leaving }, true},
 		{"it lacks a shard", func(d *Directory) { d.Assignments[1].Bare = true }, false},
 		{"a copy of the other one lacks a shard", func(d *Directory) { d.Assignments[0].Bare = true }, true},
 	} {
 		d := &Directory{
-			Slots: Even(2), Members: []Member{{Number: 1, Process: 4, Standing: Standing{State: Down}}, {Number: 2, Process: 5}},
+			Slots: Even(2), Members: []Member{{Number: 1, IncarnationID: 4, Standing: Standing{State: Down}}, {Number: 2, IncarnationID: 5}},
 			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
 		d.Members[0].InSync[0] = Replica{2, 5}

@@ -11,23 +11,23 @@ import (
 // the network, says who is down, and where shards are. Its directories reach nodes
 // late, and each at its own time.
 type arbiter struct {
-	w         *World
-	d         directory.Directory
-	acked     []int64 // by number: when a heartbeat was acknowledged last
-	moves     uint64
-	processes directory.Process
-	run       map[directory.Process]*process // all that there were
-	real      *agreement                     // what stands behind it in a whole world, else nil
-	exchange  *exchange                      // that is under way, nil: none
+	w               *World
+	d               directory.Directory
+	acked           []int64 // by number: when a heartbeat was acknowledged last
+	moves           uint64
+	lastIncarnation directory.IncarnationID
+	run             map[directory.IncarnationID]*process // all that there were
+	real            *agreement                           // what stands behind it in a whole world, else nil
+	exchange        *exchange                            // that is under way, nil: none
 }
 
 // found makes the cluster of all nodes, with the shards spread evenly.
 func (a *arbiter) found() {
 	a.d = directory.Directory{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
-	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.Process]*process{}
+	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.d.Members = append(a.d.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, Process: a.nextProcess(), Abilities: directory.Abilities{Disk: n.p.folder()}})
-		a.acked[n.number], a.run[a.processes] = a.w.now, n.p
+		a.d.Members = append(a.d.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.folder()}})
+		a.acked[n.number], a.run[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.d.Assignments {
 		a.d.Assignments[i] = directory.Assignment{Primary: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
@@ -50,10 +50,10 @@ func (a *arbiter) found() {
 	}
 }
 
-func (a *arbiter) nextProcess() directory.Process {
-	a.processes++
-	a.d.LastProcess = a.processes
-	return a.processes
+func (a *arbiter) nextIncarnation() directory.IncarnationID {
+	a.lastIncarnation++
+	a.d.LastIncarnationID = a.lastIncarnation
+	return a.lastIncarnation
 }
 
 // copyFor returns the directory as a node gets it.
@@ -134,10 +134,10 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 	}
 	a.w.trace("node %d joins again", p.number)
 	if m.Disk != 0 {
-		a.d.PreviousIncarnations = append(slices.Clone(a.d.PreviousIncarnations), directory.PreviousIncarnation{Process: m.Process, Member: m.Number})
+		a.d.PreviousIncarnations = append(slices.Clone(a.d.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
-	m.Process = a.nextProcess()
-	a.run[m.Process] = p
+	m.IncarnationID = a.nextIncarnation()
+	a.run[m.IncarnationID] = p
 	m.Incarnation, m.State, m.Since = p.incarnation, directory.Up, a.w.now
 	a.acked[p.number] = a.w.now
 	for i := range a.d.Assignments {

@@ -32,7 +32,7 @@ type leader struct {
 	arbiter    catalog.Arbiter
 	controller *catalog.Controller
 	loads      catalog.Loads
-	heard      map[catalog.Process]beat
+	heard      map[catalog.IncarnationRef]beat
 }
 
 // beat is the last heartbeat of a process.
@@ -84,7 +84,7 @@ func (c *agreement) publish() {
 	c.members[a.d.Epoch] = slices.Clone(c.state.Members())
 	for _, m := range a.d.Members {
 		if p := c.w.nodes[m.Number].p; p != nil && p.incarnation == m.Incarnation {
-			a.run[m.Process] = p
+			a.run[m.IncarnationID] = p
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (c *agreement) elect(p *process) {
 	c.term++
 	c.w.Stats.Elections++
 	c.w.trace("node %d leads", p.number)
-	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.Process]beat{}}
+	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.IncarnationRef]beat{}}
 	c.leader.arbiter.BecomeLeader(c.state, c.term, p.node.monotonic())
 	c.missed = 0
 }
@@ -210,7 +210,7 @@ func (c *agreement) view() catalog.View {
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
-		last, ok := l.heard[catalog.Process{ID: m.ID, Incarnation: m.Incarnation}]
+		last, ok := l.heard[catalog.IncarnationRef{ID: m.ID, Incarnation: m.Incarnation}]
 		return catalog.Sign{Ago: w.now - last.at, MaxClusterVersion: catalog.ClusterVersion}, ok
 	}
 	return v
@@ -223,7 +223,7 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 		return
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
-	l.heard[catalog.Process{ID: id, Incarnation: p.incarnation}] = beat{w.now}
+	l.heard[catalog.IncarnationRef{ID: id, Incarnation: p.incarnation}] = beat{w.now}
 	switch says, epoch := l.arbiter.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case says == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })

@@ -21,7 +21,7 @@ import (
 type replicationState struct {
 	image     *disk.Memory // its log as its partner has it, nil: the process writes that still
 	deposed   bool         // another node has taken it over, so that nothing of it counts any more
-	promoted  map[directory.Process]*coordinator.RecoveredState
+	promoted  map[directory.IncarnationID]*coordinator.RecoveredState
 	partners  []*replicaSender      // in a whole world, as are these:
 	replicas  map[*process]*replica // of the logs of others
 	cut       *uint64               // where its log ends for good, nil: nobody has taken that over
@@ -52,7 +52,7 @@ func (a *arbiter) assignReplicas() {
 		m, next := &a.d.Members[i], directory.Replica{}
 		for k := 1; k < len(a.d.Members) && next.Member == 0; k++ {
 			if o := &a.d.Members[(i+k)%len(a.d.Members)]; o.State == directory.Up {
-				next = directory.Replica{Member: o.Number, Process: o.Process}
+				next = directory.Replica{Member: o.Number, IncarnationID: o.IncarnationID}
 			}
 		}
 		if m.State == directory.Up && m.InSync[0] != next {
@@ -66,12 +66,12 @@ func (a *arbiter) assignReplicas() {
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
 func (a *arbiter) failOver(m *directory.Member) {
-	heir, was := a.d.Member(m.InSync[0].Member), a.run[m.Process]
-	if heir == nil || heir.State != directory.Up || heir.Process != m.InSync[0].Process || was == nil {
+	heir, was := a.d.Member(m.InSync[0].Member), a.run[m.IncarnationID]
+	if heir == nil || heir.State != directory.Up || heir.IncarnationID != m.InSync[0].IncarnationID || was == nil {
 		return
 	}
 	a.w.Stats.Failovers++
-	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.Process, m.Number)
+	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.IncarnationID, m.Number)
 	was.supersede()
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.d.Assignments {
@@ -80,19 +80,19 @@ func (a *arbiter) failOver(m *directory.Member) {
 			s.To, s.MoveID = 0, 0
 		}
 		if s.Primary == m.Number {
-			s.Primary, s.PromotedFrom = heir.Number, m.Process
+			s.Primary, s.PromotedFrom = heir.Number, m.IncarnationID
 			s.Epoch++
 		}
 	}
-	former := []directory.PreviousIncarnation{{Process: m.Process, Member: heir.Number, As: m.Process, Log: m.Process}}
+	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: heir.Number, As: m.IncarnationID, Log: m.IncarnationID}}
 	for _, f := range a.d.PreviousIncarnations {
 		if f.Member == m.Number {
-			f.Member, f.Log = heir.Number, m.Process
+			f.Member, f.Log = heir.Number, m.IncarnationID
 		}
 		former = append(former, f)
 	}
 	a.d.PreviousIncarnations = former
-	m.Incarnation, m.Process, m.InSync = 0, a.nextProcess(), [directory.MaxReplicationFactor - 1]directory.Replica{}
+	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [directory.MaxReplicationFactor - 1]directory.Replica{}
 	a.changed()
 }
 
@@ -121,7 +121,7 @@ func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspac
 }
 
 // remains returns what this process has of another one that it has taken over.
-func (p *process) recoveredState(of directory.Process) *coordinator.RecoveredState {
+func (p *process) recoveredState(of directory.IncarnationID) *coordinator.RecoveredState {
 	if r := p.promoted[of]; r != nil {
 		return r
 	}
@@ -144,7 +144,7 @@ func (p *process) recoveredState(of directory.Process) *coordinator.RecoveredSta
 		return nil
 	}
 	if p.promoted == nil {
-		p.promoted = map[directory.Process]*coordinator.RecoveredState{}
+		p.promoted = map[directory.IncarnationID]*coordinator.RecoveredState{}
 	}
 	p.promoted[of] = r
 	r.Revive(p.sagas)

@@ -79,17 +79,17 @@ func (p *process) freeReplicas() {
 
 // inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
 // earlier process of the heir's node has taken it over.
-func (p *process) promoteFrom(of directory.Process) *replay.State {
+func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 	w, links := p.w, takeover.Links{}
 	r := p.replicas[w.arbiter.run[of]]
 	if r == nil || !r.Freeze() {
 		return nil
 	}
 	for _, o := range p.partners {
-		links[o.at.Process] = holder{o.link}
+		links[o.at.IncarnationID] = holder{o.link}
 	}
 	var used []*replica
-	copies := func(of directory.Process) takeover.Replica {
+	copies := func(of directory.IncarnationID) takeover.Replica {
 		c := p.replicas[w.arbiter.run[of]]
 		if c == nil || c == r || c.ended {
 			return nil
@@ -139,7 +139,7 @@ func (r *replica) cut() {
 
 // promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
 func (w *World) firstPreparer(id changelog.Saga) *process {
-	for n := directory.Process(1); n <= w.arbiter.d.LastProcess; n++ {
+	for n := directory.IncarnationID(1); n <= w.arbiter.d.LastIncarnationID; n++ {
 		if p := w.arbiter.run[n]; p != nil && p.cut != nil && p.promised[id] != 0 {
 			return p
 		}
@@ -267,11 +267,11 @@ func (w *World) checkSurvivors() {
 			if at == nil || at.dead {
 				continue
 			}
-			in := func(of directory.Process) bool {
+			in := func(of directory.IncarnationID) bool {
 				r := at.replicas[w.arbiter.run[of]]
 				return r != nil && !r.ended && (r.busy() || a.IsIn(r.standby.Kept(i)))
 			}
-			if !in(d.Member(a.Primary).Process) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.Process) }) {
+			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
 			}
 		}

@@ -111,7 +111,7 @@ func lentBy(d *directory.Directory, preferred directory.Number) (all []directory
 func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 	d := p.env.Where.Load()
 	for _, m := range d.Members {
-		at, to := directory.Replica{Member: m.Number, Process: m.Process}, p.stream(m.Number)
+		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.stream(m.Number)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		switch guest := m.State == directory.Up && len(lentBy(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.partners[i].guest && !guest:
@@ -133,7 +133,7 @@ func (p *process) switchBack() {
 	d := p.env.Where.Load()
 	for _, o := range p.partners {
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
-		if len(lent) > 0 && m.Process == o.at.Process && m.State == directory.Up && (o.inSync || o.guest) && !o.leaves && has(o.has, lent) {
+		if len(lent) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == directory.Up && (o.inSync || o.guest) && !o.leaves && has(o.has, lent) {
 			o.startSwitchover(lent, false)
 			return
 		}
@@ -204,7 +204,7 @@ func (g *switchover) tick(p *process) {
 		g.to.broken = true
 	case g.step == proposing && g.until == 0:
 		g.until = w.now + askAgain
-		c.propose(p, catalog.NewHandOver(c.known(p, p.number), g.to.process(), g.shards, g.lent), func(r catalog.Result) {
+		c.propose(p, catalog.NewHandOver(c.known(p, p.number), g.to.incarnation(), g.shards, g.lent), func(r catalog.Result) {
 			switch {
 			case r.Refused == catalog.Accepted:
 				g.over, g.until = r.Epoch, w.now+forever
@@ -214,7 +214,7 @@ func (g *switchover) tick(p *process) {
 		})
 	case g.step == recalling && w.now >= g.until: // after this entry a late one has no effect
 		g.until = w.now + askAgain
-		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), g.to.process(), false), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), g.to.incarnation(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
 				g.over, g.until = r.Epoch, w.now+forever
 			}
@@ -227,7 +227,7 @@ func (p *process) applySwitchovers(before, d *directory.Directory) {
 	for i, a := range d.Assignments {
 		switch {
 		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
-		case a.PromotedFrom == d.Me().Process && before.Mine(i):
+		case a.PromotedFrom == d.Me().IncarnationID && before.Mine(i):
 			s := p.shard(i)
 			s.engine.Close()
 			if ks := s.engine.DetachKeyspace(); ks != nil {

@@ -208,14 +208,14 @@ func (r *replica) end() *replay.State {
 func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
 	s := w.arbiter.real.state
 	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
-	was := w.arbiter.run[dead.Process]
+	was := w.arbiter.run[dead.IncarnationID]
 	if !dead.HasInSyncReplica(&heir.Member) {
 		w.fail("node %d takes over from %d, and has no copy in sync", heir.Number, dead.Number)
 	}
 	if was == nil {
 		return // it has ended before it knew that it was a member
 	}
-	w.onPromotion(was, w.arbiter.run[heir.Process])
+	w.onPromotion(was, w.arbiter.run[heir.IncarnationID])
 	if !was.dead && was.node.replaced {
 		w.Stats.Outlived++
 	}
@@ -229,7 +229,7 @@ func (w *World) checkInSyncReplicas() {
 	d := &w.arbiter.d
 	for _, m := range d.Members {
 		for _, c := range m.InSync {
-			primary, at := w.arbiter.run[m.Process], w.arbiter.run[c.Process]
+			primary, at := w.arbiter.run[m.IncarnationID], w.arbiter.run[c.IncarnationID]
 			if c.Member == 0 || at.dead {
 				continue
 			}

@@ -60,7 +60,7 @@ func (p *process) tickReplication() {
 	wanted, ready := placement.Replicas(d.Members, p.number, d.ReplicationFactor-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
-		at, to := directory.Replica{Member: n, Process: d.Member(n).Process}, p.stream(n)
+		at, to := directory.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.stream(n)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
 			p.partners = append(p.partners, newReplicaSender(p, at, to.to))
@@ -70,7 +70,7 @@ func (p *process) tickReplication() {
 	for _, o := range slices.Clone(p.partners) {
 		m := d.Member(o.at.Member)
 		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.Dispensable(d, m, ready); {
-		case m.Process != o.at.Process: // the catalog has dropped it with its process
+		case m.IncarnationID != o.at.IncarnationID: // the catalog has dropped it with its process
 			o.end()
 		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
 		case o.leaves || o.silent() || m.State == directory.Down || unwanted:
@@ -191,13 +191,13 @@ func (o *replicaSender) tell(all []directory.Kept) {
 	p, c := o.p, o.p.w.arbiter.real
 	me := c.known(p, p.number)
 	if o.until = p.w.now + askAgain; !o.inSync {
-		c.propose(p, catalog.NewReplicaAdd(me, o.process(), all), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), func(r catalog.Result) {
 			o.until, o.inSync = 0, o.inSync || r.Refused == catalog.Accepted
 		})
 		return
 	}
 	if d := p.env.Where.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
-		c.propose(p, catalog.NewReplicaAdd(me, o.process(), all), nil)
+		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
 		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
@@ -205,8 +205,8 @@ func (o *replicaSender) tell(all []directory.Kept) {
 	c.propose(p, catalog.NewCovered(me, all), nil)
 }
 
-func (o *replicaSender) process() catalog.Process {
-	return catalog.Process{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
+func (o *replicaSender) incarnation() catalog.IncarnationRef {
+	return catalog.IncarnationRef{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
 }
 
 // compare has the partner compare the slots of a shard's keys with this process's, as standby.Compare does.
@@ -237,7 +237,7 @@ func (o *replicaSender) leave() {
 		o.end()
 	case p.w.now >= o.until:
 		o.until = p.w.now + askAgain
-		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), o.process(), false), func(r catalog.Result) {
+		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), o.incarnation(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
 				o.end()
 			}

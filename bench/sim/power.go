@@ -36,9 +36,9 @@ func (p *process) newRecoveryNode() *marks.Node {
 func (marked) Marked() bool { return true }
 
 // Ready implements marks.Disk.
-func (m marked) Ready(process directory.Process, layout uint64) bool {
+func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
 	d := m.p.env.Where.Load()
-	return m.p.joined() && d.Me().Process == process && d.Layout() == layout
+	return m.p.joined() && d.Me().IncarnationID == process && d.Layout() == layout
 }
 
 // Keep implements marks.Disk.
@@ -71,8 +71,8 @@ func (c *agreement) mark() {
 func (m *marking) ask(step int) {
 	w, positions, left := m.c.w, make([]catalog.Position, len(m.nodes)), len(m.nodes)
 	for i, member := range m.nodes {
-		p, r := w.arbiter.run[member.Process], m.request
-		if r.Step, r.To = step, member.Process; p == nil {
+		p, r := w.arbiter.run[member.IncarnationID], m.request
+		if r.Step, r.To = step, member.IncarnationID; p == nil {
 			return
 		}
 		remote(m.by, p, p.drive.job(func() {
@@ -81,7 +81,7 @@ func (m *marking) ask(step int) {
 				return
 			}
 			remote(p, m.by, func() {
-				positions[i] = catalog.Position{Process: member.Process, Position: a.Position, Boot: a.Boot}
+				positions[i] = catalog.Position{IncarnationID: member.IncarnationID, Position: a.Position, Boot: a.Boot}
 				if left--; left == 0 {
 					m.answered(step, positions)
 				}
@@ -118,7 +118,7 @@ func (w *World) blackout() {
 	c := w.arbiter.real
 	last := c.state.LastRecoveryPoint()
 	for _, m := range w.arbiter.d.Members {
-		if p := w.nodes[m.Number].p; last.Of(m.Process).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
+		if p := w.nodes[m.Number].p; last.Of(m.IncarnationID).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
 			return
 		}
 	}

@@ -134,5 +134,5 @@ func inRing(d *directory.Directory, m *directory.Member) bool {
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
 func lacking(d *directory.Directory, at directory.Replica) bool {
-	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.In(at.Process) })
+	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.In(at.IncarnationID) })
 }

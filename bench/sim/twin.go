@@ -86,8 +86,8 @@ func (p *process) lastEnded() uint64 {
 // succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
 func (w *World) checkSuccession(before *directory.Directory, n directory.Number) {
 	last := before.Member(n)
-	was := w.arbiter.run[last.Process]
-	if was == nil || was.dead || last.Process == w.arbiter.d.Member(n).Process {
+	was := w.arbiter.run[last.IncarnationID]
+	if was == nil || was.dead || last.IncarnationID == w.arbiter.d.Member(n).IncarnationID {
 		return
 	}
 	if was.deposed = true; was.lease.Valid(was.node.monotonic()) {

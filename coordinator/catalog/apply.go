@@ -122,7 +122,7 @@ func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
 	if !ok || m.Incarnation == 0 || m.Witness {
 		return refuse(Malformed)
 	}
-	m.Number, m.Process = 1, s.nextProcess()
+	m.Number, m.IncarnationID = 1, s.nextIncarnationID()
 	s.clusterID, s.cluster, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
 	s.shards = make([]shard, shards)
 	for i := range s.shards {

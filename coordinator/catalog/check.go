@@ -33,7 +33,7 @@ func (s *State) check() error {
 }
 
 func (s *State) checkMembers() error {
-	ids, rafts, processes := map[string]bool{}, map[uint64]bool{}, map[directory.Process]bool{}
+	ids, rafts, incarnations := map[string]bool{}, map[uint64]bool{}, map[directory.IncarnationID]bool{}
 	for i := range s.members {
 		m := &s.members[i]
 		switch {
@@ -41,23 +41,23 @@ func (s *State) checkMembers() error {
 			return fmt.Errorf("member %d: its number is out of order", m.Number)
 		case ids[m.ID] || rafts[m.RaftID]:
 			return fmt.Errorf("member %d: its identity is another's", m.Number)
-		case m.Process == 0 || processes[m.Process]:
+		case m.IncarnationID == 0 || incarnations[m.IncarnationID]:
 			return fmt.Errorf("member %d: its process has the number of another's, or none", m.Number)
 		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.Owned(m.Number) > 0):
 			return fmt.Errorf("member %d: it has no process, or the change of its copies is to come", m.Number)
 		case m.turned > s.epoch || len(m.past) > pastIncarnations || slices.Contains(m.past, m.Incarnation):
 			return fmt.Errorf("member %d: its incarnation or state makes no sense", m.Number)
 		}
-		ids[m.ID], rafts[m.RaftID], processes[m.Process] = true, true, true
+		ids[m.ID], rafts[m.RaftID], incarnations[m.IncarnationID] = true, true, true
 	}
 	if err := s.checkReplicas(); err != nil {
 		return err
 	}
 	for _, f := range s.previous {
-		if s.ByNumber(f.Member) == nil || processes[f.Process] {
-			return fmt.Errorf("process %d, which has ended, is nobody's or runs", f.Process)
+		if s.ByNumber(f.Member) == nil || incarnations[f.IncarnationID] {
+			return fmt.Errorf("process %d, which has ended, is nobody's or runs", f.IncarnationID)
 		}
-		processes[f.Process] = true
+		incarnations[f.IncarnationID] = true
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (s *State) checkReplicas() error {
 				continue
 			}
 			switch by := s.ByNumber(c.Member); {
-			case ended || by == nil || by == m || by.Process != c.Process || by.Incarnation == 0 || by.Witness ||
+			case ended || by == nil || by == m || by.IncarnationID != c.IncarnationID || by.Incarnation == 0 || by.Witness ||
 				slices.Contains(m.InSync[:at], c):
 				return fmt.Errorf("member %d: the copy at %d makes no sense", m.Number, c.Member)
 			}
@@ -92,7 +92,7 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: its owner %d is a witness", i, p.Primary)
 		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
-		case p.PromotedFrom != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.Process == p.PromotedFrom }) != nil:
+		case p.PromotedFrom != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
 			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.PromotedFrom)
 		case p.PreferredPrimary == p.Primary || p.PreferredPrimary != 0 && s.ByNumber(p.PreferredPrimary) == nil:
 			return fmt.Errorf("shard %d: %d has lent it", i, p.PreferredPrimary)

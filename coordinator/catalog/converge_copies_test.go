@@ -11,13 +11,13 @@ import (
 // partners are those who get a process's log, and what it has of others' logs. Both end with the process.
 type partners struct {
 	theirs  map[directory.Replica]*partner
-	standby map[directory.Process]*standby
+	standby map[directory.IncarnationID]*standby
 	asleep  int64 // until when it does nothing, and does not know of it
 	heard   int64 // its last heartbeat
 }
 
 func newPartners() partners {
-	return partners{theirs: map[directory.Replica]*partner{}, standby: map[directory.Process]*standby{}}
+	return partners{theirs: map[directory.Replica]*partner{}, standby: map[directory.IncarnationID]*standby{}}
 }
 
 // standby is what a process has of another one's log.
@@ -53,7 +53,7 @@ func (t *partner) there(now int64) bool {
 	return t.to.up && !t.to.gone && t.to.m.Incarnation == t.incarnation && now >= t.to.asleep
 }
 
-func (t *partner) standby(of directory.Process) *standby {
+func (t *partner) standby(of directory.IncarnationID) *standby {
 	s := t.to.partners.standby[of]
 	if s == nil {
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
@@ -73,7 +73,7 @@ func (w *clusterWorld) stalled(p *process) bool {
 }
 
 // pass gives the data of a shard to the partners that follow it.
-func (w *clusterWorld) pass(p *process, of directory.Process, shard int, at *directory.Assignment, data int) {
+func (w *clusterWorld) pass(p *process, of directory.IncarnationID, shard int, at *directory.Assignment, data int) {
 	for _, t := range p.theirs {
 		if !t.there(w.now) {
 			continue
@@ -90,7 +90,7 @@ func (w *clusterWorld) pass(p *process, of directory.Process, shard int, at *dir
 }
 
 // arrive gives the data of a move to the partners that get the log now.
-func (w *clusterWorld) arrive(p *process, of directory.Process, move uint64, data int) {
+func (w *clusterWorld) arrive(p *process, of directory.IncarnationID, move uint64, data int) {
 	for _, t := range p.theirs {
 		if t.there(w.now) {
 			t.standby(of).arriving[move] = data
@@ -104,8 +104,8 @@ func (w *clusterWorld) share(before []directory.Assignment) {
 		now := w.s.Assignment(i)
 		promoted := w.s.ByNumber(now.Primary)
 		for _, c := range promoted.InSync {
-			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.Process) {
-				(&partner{to: to}).standby(promoted.Process).data[i] = to.partners.standby[now.PromotedFrom].get(i, &was)
+			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.IncarnationID) {
+				(&partner{to: to}).standby(promoted.IncarnationID).data[i] = to.partners.standby[now.PromotedFrom].get(i, &was)
 				if p := w.of(promoted.Number); p != nil && p.theirs[c] != nil {
 					p.theirs[c].has[i] = now.Epoch
 				}
@@ -123,17 +123,17 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 	wanted, ready := map[directory.Replica]bool{}, true
 	for _, n := range placement.Replicas(all, m.Number, w.s.ReplicationFactor()-1) {
 		other, to := w.s.ByNumber(n), w.of(n)
-		at := directory.Replica{Member: n, Process: other.Process}
+		at := directory.Replica{Member: n, IncarnationID: other.IncarnationID}
 		if wanted[at] = true; p.theirs[at] == nil && to != nil {
-			delete(to.partners.standby, m.Process) // from an earlier link
+			delete(to.partners.standby, m.IncarnationID) // from an earlier link
 			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, has: map[int]uint64{}}
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.Process) - int(b.Process) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
 		t := p.theirs[at]
 		now := w.s.ByNumber(at.Member)
-		if now == nil || now.Process != at.Process {
+		if now == nil || now.IncarnationID != at.IncarnationID {
 			delete(p.theirs, at) // that process is over
 			continue
 		}
@@ -141,7 +141,7 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 		case t.leaves && !t.gate:
 			delete(p.theirs, at)
 		case t.leaves:
-			w.ask(NewReplicaDrop(m, now.process(), false), func(r Result) {
+			w.ask(NewReplicaDrop(m, now.incarnationRef(), false), func(r Result) {
 				if r.Refused == Accepted && p.theirs[at] == t {
 					delete(p.theirs, at)
 				}
@@ -158,7 +158,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
 		if _, came := p.brought[now.MoveID]; came && now.To == m.Number && !m.HasInSyncReplica(&to.Member) {
-			if _, whole := t.standby(m.Process).arriving[now.MoveID]; !whole {
+			if _, whole := t.standby(m.IncarnationID).arriving[now.MoveID]; !whole {
 				return // it waits for the end of the move
 			}
 		}
@@ -166,7 +166,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 			continue
 		}
 		t.has[i] = now.Epoch
-		t.standby(m.Process).data[i] = w.written[i]
+		t.standby(m.IncarnationID).data[i] = w.written[i]
 		k := directory.Kept{Shard: i, Epoch: now.Epoch}
 		has = append(has, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
@@ -179,7 +179,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 	}
 	if !m.HasInSyncReplica(&to.Member) {
 		t.gate = true
-		w.ask(NewReplicaAdd(m, to.process(), has), nil)
+		w.ask(NewReplicaAdd(m, to.incarnationRef(), has), nil)
 	} else if len(bare) > 0 {
 		w.ask(NewCovered(m, bare), nil)
 	}
@@ -221,8 +221,8 @@ func (w *clusterWorld) checkCopies() {
 		at := w.s.Assignment(i)
 		primary := w.s.ByNumber(at.Primary)
 		for _, c := range primary.InSync {
-			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).Process == c.Process && at.In(c.Process) {
-				if data := to.partners.standby[primary.Process].get(i, &at); data != w.written[i] {
+			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.In(c.IncarnationID) {
+				if data := to.partners.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
 			}

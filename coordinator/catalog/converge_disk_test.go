@@ -83,7 +83,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 			}
 			p.open[i] = now.Epoch
 			p.keep(directory.Kept{Shard: i, Epoch: now.Epoch}, data)
-			w.pass(p, m.Process, i, &now, data)
+			w.pass(p, m.IncarnationID, i, &now, data)
 		}
 		if w.stalled(p) {
 			continue
@@ -94,7 +94,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		if now.To == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
 			w.written[i]++
 			p.keep(directory.Kept{Shard: i, Epoch: now.Epoch}, w.written[i])
-			w.pass(p, m.Process, i, &now, w.written[i])
+			w.pass(p, m.IncarnationID, i, &now, w.written[i])
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (w *clusterWorld) bring(shard int) bool {
 	if from == nil || from.open[shard] != now.Epoch || w.stalled(to) {
 		return false
 	}
-	w.arrive(to, w.s.ByNumber(now.To).Process, now.MoveID, w.written[shard])
+	w.arrive(to, w.s.ByNumber(now.To).IncarnationID, now.MoveID, w.written[shard])
 	to.brought[now.MoveID] = w.written[shard]
 	to.keep(directory.Kept{Shard: shard, Move: now.MoveID}, w.written[shard])
 	return true

@@ -33,7 +33,7 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 			own = append(own, i)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.Process) - int(b.Process) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
 		t := p.theirs[at]
 		has := func(i int) bool { return t.has[i] == w.s.Assignment(i).Epoch }
 		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !has(i) }) && len(own) > 0 {
@@ -57,22 +57,22 @@ func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, le
 	if other == nil || other.Incarnation != to.m.Incarnation {
 		return
 	}
-	s := to.partners.standby[m.Process]
+	s := to.partners.standby[m.IncarnationID]
 	if s == nil {
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
-		to.partners.standby[m.Process] = s
+		to.partners.standby[m.IncarnationID] = s
 	}
 	for _, k := range kept {
 		p.sealed[k.Shard], s.data[k.Shard] = k.Epoch, w.written[k.Shard]
 	}
 	p.handing = to // until the outcome is certain
-	w.ask(NewHandOver(m, other.process(), kept, lent), func(r Result) {
+	w.ask(NewHandOver(m, other.incarnationRef(), kept, lent), func(r Result) {
 		switch me := w.s.ByID(p.m.ID); {
 		case me == nil || me.Incarnation != p.m.Incarnation:
 		case r.Refused == Accepted:
 			p.handing = nil
 		case r.Refused != StaleEpoch:
-			w.ask(NewReplicaDrop(me, other.process(), false), func(r Result) {
+			w.ask(NewReplicaDrop(me, other.incarnationRef(), false), func(r Result) {
 				if r.Refused == Accepted && p.handing == to { // no late entry has an effect
 					p.handing = nil
 					clear(p.sealed)

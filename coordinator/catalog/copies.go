@@ -10,33 +10,33 @@ import (
 )
 
 // Process names a member's process.
-type Process struct {
+type IncarnationRef struct {
 	ID          string // the member's
 	Incarnation uint64
 }
 
 // process returns m's process by name.
-func (m *Member) process() Process { return Process{m.ID, m.Incarnation} }
+func (m *Member) incarnationRef() IncarnationRef { return IncarnationRef{m.ID, m.Incarnation} }
 
-func (p Process) encode() *troupev1.CatalogProcess {
+func (p IncarnationRef) encode() *troupev1.CatalogProcess {
 	return &troupev1.CatalogProcess{Id: []byte(p.ID), Incarnation: p.Incarnation}
 }
 
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
-func NewReplicaAdd(m *Member, by Process, shards []directory.Kept) *Entry {
+func NewReplicaAdd(m *Member, by IncarnationRef, shards []directory.Kept) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
-		Owner: m.process().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Shards: encodeKept(shards),
+		Owner: m.incarnationRef().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Shards: encodeKept(shards),
 	}}}
 }
 
 // NewCopyDrop says that the process by may not have all of the log of m's any more. m's process must wait for it until the
 // entry is known to be carried out. From then on no earlier NewCopyAdd has an effect. alone: m reaches no other member,
 // so the leader may refuse it, see Sick.
-func NewReplicaDrop(m *Member, by Process, alone bool) *Entry {
+func NewReplicaDrop(m *Member, by IncarnationRef, alone bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyDrop{CopyDrop: &troupev1.CatalogCopyDrop{
-		Owner: m.process().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Alone: alone,
+		Owner: m.incarnationRef().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Alone: alone,
 	}}}
 }
 
@@ -44,7 +44,7 @@ func NewReplicaDrop(m *Member, by Process, alone bool) *Entry {
 // no effect once the copies have changed that m has here.
 func NewCovered(m *Member, shards []directory.Kept) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
-		Owner: m.process().encode(), Shards: encodeKept(shards), Copied: m.inSyncVersion,
+		Owner: m.incarnationRef().encode(), Shards: encodeKept(shards), Copied: m.inSyncVersion,
 	}}}
 }
 
@@ -52,7 +52,7 @@ func NewCovered(m *Member, shards []directory.Kept) *Entry {
 // is in sync. ended: that process has ended for certain, else m must be down. In either case the process is over for good.
 func NewFailover(m, promoted *Member, ended bool, keys []Keys, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_TakeOver{TakeOver: &troupev1.CatalogTakeOver{
-		Dead: m.process().encode(), Heir: promoted.process().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
+		Dead: m.incarnationRef().encode(), Heir: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
 		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
 }
@@ -74,7 +74,7 @@ func (s *State) PromotionCandidate(m *Member, fit func(*Member) bool) (heir *Mem
 	var best []int
 	for _, c := range m.InSync {
 		by := s.ByNumber(c.Member)
-		if by == nil || by.Process != c.Process || by.State == directory.Down || fit != nil && !fit(by) {
+		if by == nil || by.IncarnationID != c.IncarnationID || by.State == directory.Down || fit != nil && !fit(by) {
 			continue
 		}
 		if cost := s.promotionCost(m, by); heir == nil || slices.Compare(cost, best) < 0 {
@@ -100,7 +100,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 	case primary == by || by.State == directory.Down || by.Witness:
 		return refuse(UnfitTarget)
 	case primary.HasInSyncReplica(&by.Member):
-		return Result{Changed: s.addSurvivingReplica(primary, by.Process, s.have(primary, e.GetShards()))}
+		return Result{Changed: s.addSurvivingReplica(primary, by.IncarnationID, s.have(primary, e.GetShards()))}
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
@@ -113,10 +113,10 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 	for i := range has {
 		s.shards[i].Bare = s.shards[i].Bare && free > 0 // else this is the only copy
 	}
-	primary.InSync[free] = directory.Replica{Member: by.Number, Process: by.Process}
+	primary.InSync[free] = directory.Replica{Member: by.Number, IncarnationID: by.IncarnationID}
 	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, by.Number)
 	s.releaseStale(primary)
-	s.addSurvivingReplica(primary, by.Process, has)
+	s.addSurvivingReplica(primary, by.IncarnationID, has)
 	return changed()
 }
 
@@ -150,7 +150,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 		switch {
 		case !e.GetRetained():
 		case wasInSync:
-			primary.addStale(directory.Replica{Member: by.Number, Process: by.Process})
+			primary.addStale(directory.Replica{Member: by.Number, IncarnationID: by.IncarnationID})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
 			primary.Stale = keptStale
 		}
@@ -228,11 +228,11 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 			p.PreferredPrimary = 0
 		}
 		p.Epoch++
-		switch p.PromotedFrom = dead.Process; {
+		switch p.PromotedFrom = dead.IncarnationID; {
 		case stale:
 			p.Holders, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
-		case p.In(promoted.Process):
+		case p.In(promoted.IncarnationID):
 			p.Holders = s.survivingReplicas(p, dead, promoted)
 		default:
 			p.empty(&loss)
@@ -247,7 +247,7 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 		s.inherit(dead, promoted.Number)
 	}
 	s.end(dead)
-	dead.Process, dead.Incarnation = s.nextProcess(), 0
+	dead.IncarnationID, dead.Incarnation = s.nextIncarnationID(), 0
 	dead.enter(true, e.GetAt(), s.epoch+1)
 	return changed()
 }
@@ -261,7 +261,7 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 	}
 	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.In(heir.Process) && !has[i] && !s.promotionInterrupted(e, p) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.In(heir.IncarnationID) && !has[i] && !s.promotionInterrupted(e, p) {
 			return heir
 		}
 	}

@@ -62,7 +62,7 @@ func failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if promoted, whole := s.PromotionCandidate(m, v.fit(s, m)); promoted != nil && whole {
-			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("%d takes over from %d, process %d", promoted.Number, m.Number, m.Process)})
+			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("%d takes over from %d, process %d", promoted.Number, m.Number, m.IncarnationID)})
 		}
 	}
 	return actions

@@ -16,7 +16,7 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 		for i := range s.Shards() {
 			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
-		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).process(), has)).Err(); err != nil {
+		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).incarnationRef(), has)).Err(); err != nil {
 			t.Fatal(pair, err)
 		}
 	}
@@ -87,7 +87,7 @@ func TestHeirEndsFirst(t *testing.T) {
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
-	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).process(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != UnfitTarget {
@@ -156,7 +156,7 @@ func TestBareUntilCovered(t *testing.T) {
 	copied(t, s, apply, "ab ac bc")
 	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	copied(t, s, apply, "bd")
-	if a := s.Assignment(0); !a.Bare || !a.In(s.ByID(id("c")).Process) || !a.In(s.ByID(id("d")).Process) {
+	if a := s.Assignment(0); !a.Bare || !a.In(s.ByID(id("c")).IncarnationID) || !a.In(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d are to be holders: %+v", a)
 	}
 	apply(NewCovered(s.ByID(id("b")), []directory.Kept{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
@@ -174,8 +174,8 @@ func TestHandedFirst(t *testing.T) {
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
 		join := NewJoin(someone("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
-		RestartInfo{Stored: []directory.Process{a.Process}}.AddTo(join)
-		apply(NewHandOver(a, b.process(), []directory.Kept{{Epoch: 1}}, false))
+		RestartInfo{Stored: []directory.IncarnationID{a.IncarnationID}}.AddTo(join)
+		apply(NewHandOver(a, b.incarnationRef(), []directory.Kept{{Epoch: 1}}, false))
 		if first, r := s.Before(join, View{}), apply(join); first != nil || r.Refused != HandedFirst {
 			t.Fatalf("first %v, then %+v", first, r)
 		}

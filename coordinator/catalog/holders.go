@@ -11,20 +11,20 @@ import (
 // With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
 // without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
 
-type holders = [directory.MaxReplicationFactor - 1]directory.Process
+type holders = [directory.MaxReplicationFactor - 1]directory.IncarnationID
 
 // shared returns the holders of a shard that heir takes over.
 func (s *State) survivingReplicas(p *shard, dead, promoted *Member) (all holders) {
 	for i, c := range promoted.InSync {
-		if slices.Contains(dead.InSync[:], c) && p.In(c.Process) {
-			all[i] = c.Process
+		if slices.Contains(dead.InSync[:], c) && p.In(c.IncarnationID) {
+			all[i] = c.IncarnationID
 		}
 	}
 	return all
 }
 
 // hold notes that a copy of the owner's log has these shards, and tells whether that is news.
-func (s *State) addSurvivingReplica(primary *Member, by directory.Process, has map[int]bool) (news bool) {
+func (s *State) addSurvivingReplica(primary *Member, by directory.IncarnationID, has map[int]bool) (news bool) {
 	for i := range has { // the order has no effect
 		p := &s.shards[i]
 		if free := slices.Index(p.Holders[:], 0); !p.In(by) && free >= 0 {
@@ -42,7 +42,7 @@ func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
 		for at, by := range p.Holders {
-			is := func(c directory.Replica) bool { return c.Process == by }
+			is := func(c directory.Replica) bool { return c.IncarnationID == by }
 			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
 				p.Holders[at] = 0
 			}
@@ -53,7 +53,7 @@ func (s *State) pruneSurvivingReplicas() {
 // lacks returns how many shards of m are not in the copy that by has.
 func (s *State) missingShards(m, by *Member) (count int) {
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.In(by.Process) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.In(by.IncarnationID) {
 			count++
 		}
 	}

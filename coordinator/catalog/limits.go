@@ -37,7 +37,7 @@ const (
 	MaxSnapshot = 3712 << 10
 	// MaxFormer is how many processes are remembered that have ended, and whose data their members have kept:
 	// enough for months, few beside the numbers for processes, which are used again.
-	MaxPreviousIncarnations = directory.MaxProcess / 16
+	MaxPreviousIncarnations = directory.MaxIncarnationID / 16
 	// keptTakeovers is how many takeovers people are told of.
 	maxFailoverHistory = 8
 	// pastIncarnations is how many former incarnations of a member are remembered, so that a late copy of an

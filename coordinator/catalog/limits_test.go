@@ -25,7 +25,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	}
 	copies := [directory.MaxReplicationFactor - 1]directory.Replica{}
 	for i := range copies {
-		copies[i] = directory.Replica{Member: MaxMembers, Process: directory.MaxProcess}
+		copies[i] = directory.Replica{Member: MaxMembers, IncarnationID: directory.MaxIncarnationID}
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
@@ -44,7 +44,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: directory.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, To: MaxMembers, MoveID: math.MaxUint64,
-			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, Since: math.MaxUint64, Brought: math.MaxUint64, PromotedFrom: directory.MaxProcess, Bare: true,
+			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, Since: math.MaxUint64, Brought: math.MaxUint64, PromotedFrom: directory.MaxIncarnationID, Bare: true,
 		}})
 	}
 	bare := len(s.Snapshot())

@@ -9,7 +9,7 @@ import (
 
 // dropRetained removes b from the in-sync set of a, while b keeps its data.
 func dropRetained(s *State, apply func(*Entry) Result) {
-	e := NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).process(), false)
+	e := NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), false)
 	e.GetCopyDrop().Retained = true
 	apply(e)
 }

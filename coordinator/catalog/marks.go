@@ -20,14 +20,14 @@ type Mark struct {
 
 // Position is where a mark is in the log of a process.
 type Position struct {
-	Process  directory.Process
-	Position uint64
-	Boot     uint64 // names the start of its machine, 0: not known
+	IncarnationID directory.IncarnationID
+	Position      uint64
+	Boot          uint64 // names the start of its machine, 0: not known
 }
 
 // Of returns where the mark is in a process's log; the zero value if it is not there.
-func (m *Mark) Of(p directory.Process) Position {
-	if i := slices.IndexFunc(m.Positions, func(at Position) bool { return at.Process == p }); i >= 0 {
+func (m *Mark) Of(p directory.IncarnationID) Position {
+	if i := slices.IndexFunc(m.Positions, func(at Position) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
 	}
 	return Position{}
@@ -52,7 +52,7 @@ func NewMark(m Mark) *Entry { return &Entry{Change: &troupev1.CatalogEntry_Mark{
 func (m *Mark) encode() *troupev1.CatalogMark {
 	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.Layout}
 	for _, p := range m.Positions {
-		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.Process), Position: p.Position, Boot: p.Boot})
+		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.IncarnationID), Position: p.Position, Boot: p.Boot})
 	}
 	return e
 }
@@ -60,10 +60,10 @@ func (m *Mark) encode() *troupev1.CatalogMark {
 func decodeMark(e *troupev1.CatalogMark) (m Mark, ok bool) {
 	m = Mark{Number: e.GetNumber(), Layout: e.GetLayout()}
 	for _, p := range e.GetPositions() {
-		if p.GetProcess() > directory.MaxProcess || len(m.Positions) >= MaxMembers {
+		if p.GetProcess() > directory.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
 		}
-		m.Positions = append(m.Positions, Position{directory.Process(p.GetProcess()), p.GetPosition(), p.GetBoot()})
+		m.Positions = append(m.Positions, Position{directory.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
 	}
 	return m, true
 }
@@ -84,10 +84,10 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
 
 // Restart is what a node with a disk knows of the end of its last process.
 type RestartInfo struct {
-	Stored  []directory.Process // whose logs its disk has copies of
-	Boot    uint64              // as in Position
-	Closed  uint64              // incarnation of the last process that made all of its log durable before it ended
-	Rewound uint64              // where it has cut off its log, see RewindFirst
+	Stored  []directory.IncarnationID // whose logs its disk has copies of
+	Boot    uint64                    // as in Position
+	Closed  uint64                    // incarnation of the last process that made all of its log durable before it ended
+	Rewound uint64                    // where it has cut off its log, see RewindFirst
 }
 
 // AddTo adds r to a NewJoin.
@@ -102,7 +102,7 @@ func (r RestartInfo) AddTo(join *Entry) {
 // torn tells whether the last process of a member that joins may have lost the end of its log, and there is a mark before that.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	was := last.Of(m.Process).Boot
+	was := last.Of(m.IncarnationID).Boot
 	return was != 0 && e.GetBoot() != 0 && e.GetBoot() != was && e.GetClosed() != m.Incarnation
 }
 
@@ -140,7 +140,7 @@ func (s *State) rollBackToRecoveryPoint() {
 	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
-		m.Rewind = cmp.Or(m.Rewind, last.Of(m.Process).Position) // one that is still away since the last time is not in the mark
+		m.Rewind = cmp.Or(m.Rewind, last.Of(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
@@ -160,14 +160,14 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 }
 
 // stores tells whether the disk of a member that joins has a copy of a process's log.
-func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.Process) bool {
+func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.IncarnationID) bool {
 	return slices.Contains(e.GetStored(), uint32(of))
 }
 
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.Process) {
+		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.IncarnationID) {
 			primaries = append(primaries, o)
 		}
 	}

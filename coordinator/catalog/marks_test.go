@@ -17,8 +17,8 @@ func TestHeirOfAnHeir(t *testing.T) {
 			t.Fatalf("the heir is %d", promoted.Number)
 		}
 		if apply(NewFailover(a, b, true, nil, 1)); dropped {
-			apply(NewReplicaDrop(b, c.process(), false))
-			apply(NewReplicaAdd(b, c.process(), nil))
+			apply(NewReplicaDrop(b, c.incarnationRef(), false))
+			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
 		if promoted, whole := s.PromotionCandidate(b, nil); whole == dropped || whole && promoted != c {
 			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, promoted.Number, whole)
@@ -87,7 +87,7 @@ func TestRewind(t *testing.T) {
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != RewindFirst || !s.Deposed(id("c"), 1) {
 		t.Errorf("a process that has stood still is back: %+v", r)
 	}
-	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.Process{1, 3}})).Err(); err != nil {
+	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(failoverActions(s, View{})) > 0 {

@@ -82,19 +82,19 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 	if at >= MaxMembers {
 		return refuse(TooManyMembers)
 	}
-	m.Number, m.Process = directory.Number(at+1), s.nextProcess()
+	m.Number, m.IncarnationID = directory.Number(at+1), s.nextIncarnationID()
 	s.members = slices.Insert(s.members, at, m)
 	return Result{Changed: true, Number: m.Number}
 }
 
 // nextProcess returns a number for a new process. It is the one that was not used for the longest time, as
 // sagas of a process that is gone may still be remembered.
-func (s *State) nextProcess() directory.Process {
+func (s *State) nextIncarnationID() directory.IncarnationID {
 	for {
-		s.process = s.process%directory.MaxProcess + 1
-		if s.find(func(m *Member) bool { return m.Process == s.process }) == nil && !s.isPrevious(s.process) &&
-			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.process }) {
-			return s.process
+		s.lastIncarnationID = s.lastIncarnationID%directory.MaxIncarnationID + 1
+		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil && !s.isPrevious(s.lastIncarnationID) &&
+			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.lastIncarnationID }) {
+			return s.lastIncarnationID
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		if now.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // a process does not lose its log
 		}
-		now.Standing, now.Leaving, now.turned, now.Process, now.InSync = m.Standing, m.Leaving, m.turned, m.Process, m.InSync
+		now.Standing, now.Leaving, now.turned, now.IncarnationID, now.InSync = m.Standing, m.Leaving, m.turned, m.IncarnationID, m.InSync
 		if now.Stale = m.Stale; now.Member == m.Member {
 			return Result{Number: m.Number}
 		}
@@ -153,7 +153,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	for _, o := range primaries {
 		o.StoredAt = m.Number
 	}
-	now.Process, now.past, now.inSyncVersion = s.nextProcess(), m.past, m.inSyncVersion
+	now.IncarnationID, now.past, now.inSyncVersion = s.nextIncarnationID(), m.past, m.inSyncVersion
 	*m = now
 	return Result{Changed: true, Number: m.Number}
 }

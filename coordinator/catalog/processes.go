@@ -9,8 +9,8 @@ import (
 )
 
 // processes are the numbers of members' processes.
-type processes struct {
-	process directory.Process // the last number that was given to one
+type incarnationHistory struct {
+	lastIncarnationID directory.IncarnationID // the last number that was given to one
 	// former have ended, but a member has their data, and what they have promised to sagas: theirs has come back with it,
 	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
 	previous []directory.PreviousIncarnation
@@ -20,13 +20,13 @@ type processes struct {
 }
 
 // tookOver notes a takeover.
-func (p *processes) tookOver(t directory.Failover) {
+func (p *incarnationHistory) tookOver(t directory.Failover) {
 	all := append(slices.Clone(p.failovers), t)
 	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
 }
 
 // ended notes that a member's process has ended and another one follows, which has its data or not.
-func (p *processes) ended(m *Member, kept bool) {
+func (p *incarnationHistory) ended(m *Member, kept bool) {
 	switch {
 	case m.Incarnation == 0: // another member has taken over from it
 		return
@@ -34,23 +34,23 @@ func (p *processes) ended(m *Member, kept bool) {
 		p.dropPrevious(m.Number)
 		return
 	}
-	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{Process: m.Process, Member: m.Number})
+	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
-func (p *processes) inherit(m *Member, heir directory.Number) {
-	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{Process: m.Process, Member: m.Number, Rewind: m.Rewind})
+func (p *incarnationHistory) inherit(m *Member, heir directory.Number) {
+	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, Rewind: m.Rewind})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
-			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.Process), m.Process
+			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.IncarnationID), m.IncarnationID
 		}
 	}
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // dropFormer forgets the former processes of a member: what they have promised is lost.
-func (p *processes) dropPrevious(n directory.Number) {
+func (p *incarnationHistory) dropPrevious(n directory.Number) {
 	var left []directory.PreviousIncarnation // nil, as after a restart, if none is
 	for _, f := range p.previous {
 		if f.Member != n {
@@ -60,12 +60,12 @@ func (p *processes) dropPrevious(n directory.Number) {
 	p.previous = left
 }
 
-func (p *processes) isPrevious(n directory.Process) bool {
-	return slices.ContainsFunc(p.previous, func(f directory.PreviousIncarnation) bool { return f.Process == n })
+func (p *incarnationHistory) isPrevious(n directory.IncarnationID) bool {
+	return slices.ContainsFunc(p.previous, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == n })
 }
 
-func (p *processes) encode(e *troupev1.CatalogSnapshot) {
-	e.Process = uint32(p.process)
+func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
+	e.Process = uint32(p.lastIncarnationID)
 	if p.mark.Number != 0 {
 		e.Mark = p.mark.encode()
 	}
@@ -76,18 +76,18 @@ func (p *processes) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, f := range p.previous {
 		e.Former = append(e.Former, &troupev1.CatalogFormer{
-			Process: uint32(f.Process), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.Rewind,
+			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.Rewind,
 		})
 	}
 }
 
 // restore reads what encode has written; false: it makes no sense.
-func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
+func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxProcess || len(e.GetFormer()) > MaxPreviousIncarnations {
+	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
 		return false
 	}
-	p.process = directory.Process(e.GetProcess())
+	p.lastIncarnationID = directory.IncarnationID(e.GetProcess())
 	for _, t := range e.GetTakeovers() {
 		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.failovers) >= maxFailoverHistory {
 			return false
@@ -97,12 +97,12 @@ func (p *processes) restore(e *troupev1.CatalogSnapshot) bool {
 		})
 	}
 	for _, f := range e.GetFormer() {
-		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > directory.MaxProcess || f.GetMember() > MaxMembers {
+		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > directory.MaxIncarnationID || f.GetMember() > MaxMembers {
 			return false
 		}
 		p.previous = append(p.previous, directory.PreviousIncarnation{
-			Process: directory.Process(f.GetProcess()), Member: directory.Number(f.GetMember()),
-			As: directory.Process(f.GetAs()), Log: directory.Process(f.GetLog()), Rewind: f.GetRewind(),
+			IncarnationID: directory.IncarnationID(f.GetProcess()), Member: directory.Number(f.GetMember()),
+			As: directory.IncarnationID(f.GetAs()), Log: directory.IncarnationID(f.GetLog()), Rewind: f.GetRewind(),
 		})
 	}
 	return true

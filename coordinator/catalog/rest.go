@@ -16,14 +16,14 @@ import (
 // NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
 // it any more.
 func NewGracefulRestart(m *Member, over bool, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.process().encode(), At: at, Over: over}}}
+	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.incarnationRef().encode(), At: at, Over: over}}}
 }
 
 // NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
-func NewHandOver(m *Member, to Process, shards []directory.Kept, lent bool) *Entry {
+func NewHandOver(m *Member, to IncarnationRef, shards []directory.Kept, lent bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
-		Owner: m.process().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.inSyncVersion,
+		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.inSyncVersion,
 	}}}
 }
 
@@ -74,7 +74,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 			return refuse(UnknownShard)
 		}
 		switch p := &s.shards[k.GetShard()]; {
-		case p.Primary == to.Number && p.HandedOver() && p.PromotedFrom == primary.Process && p.Epoch == k.GetEpoch()+1:
+		case p.Primary == to.Number && p.HandedOver() && p.PromotedFrom == primary.IncarnationID && p.Epoch == k.GetEpoch()+1:
 			done++ // the entry comes twice
 		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
@@ -94,7 +94,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
 		p.Primary, p.To, p.MoveID, p.PreferredPrimary, p.Holders = to.Number, 0, 0, 0, holders{}
-		p.Since, p.Brought, p.PromotedFrom, p.Bare = p.Epoch, s.applied, primary.Process, true
+		p.Since, p.Brought, p.PromotedFrom, p.Bare = p.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetLent() {
 			p.PreferredPrimary = primary.Number
 		}

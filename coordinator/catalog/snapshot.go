@@ -17,7 +17,7 @@ func (s *State) Snapshot() []byte {
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused, Functions: s.functions,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
-	s.processes.encode(e)
+	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
 	for i := range s.members {
 		e.Members = append(e.Members, s.members[i].encode())
@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.StreamPort), SlotsPort: uint32(m.SlotsPort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
-		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.Process), Commands: []byte(m.Commands),
+		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
 	}
@@ -57,7 +57,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 func encodeReplicas(set replicaSet) (e []*troupev1.CatalogCopy) {
 	for _, c := range set {
 		if c != (directory.Replica{}) {
-			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.Process)})
+			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.IncarnationID)})
 		}
 	}
 	return e
@@ -79,7 +79,7 @@ func (s *State) Restore(data []byte) error {
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(), clusterVersion: e.GetClusterVersion(),
 	}
 	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
-	if !n.processes.restore(e) {
+	if !n.incarnationHistory.restore(e) {
 		return errors.New("restore catalog: the processes make no sense")
 	}
 	if !n.restoreLosses(e) {
@@ -87,12 +87,12 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxProcess {
+		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxIncarnationID {
 			return errors.New("restore catalog: a member makes no sense")
 		}
 		m.Number, m.Leaving, m.Restarting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
-		m.turned, m.Process, m.inSyncVersion = v.GetTurned(), directory.Process(v.GetProcess()), v.GetCopied()
+		m.turned, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
 		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
 		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
@@ -122,10 +122,10 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 		return false
 	}
 	for i, c := range replicas {
-		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxProcess {
+		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxIncarnationID {
 			return false
 		}
-		set[i] = directory.Replica{Member: directory.Number(c.GetMember()), Process: directory.Process(c.GetProcess())}
+		set[i] = directory.Replica{Member: directory.Number(c.GetMember()), IncarnationID: directory.IncarnationID(c.GetProcess())}
 	}
 	return true
 }
@@ -133,13 +133,13 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
 		held, ok := decodeHolders(v.GetHolders())
-		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxProcess {
+		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxIncarnationID {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
 			Primary: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
-			PromotedFrom: directory.Process(v.GetTaken()), Bare: v.GetBare(), PreferredPrimary: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
+			PromotedFrom: directory.IncarnationID(v.GetTaken()), Bare: v.GetBare(), PreferredPrimary: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}
@@ -158,10 +158,10 @@ func encodeHolders(all holders) (e []uint32) {
 
 func decodeHolders(e []uint32) (all holders, ok bool) {
 	for i, p := range e {
-		if i >= len(all) || p > directory.MaxProcess {
+		if i >= len(all) || p > directory.MaxIncarnationID {
 			return all, false
 		}
-		all[i] = directory.Process(p)
+		all[i] = directory.IncarnationID(p)
 	}
 	return all, true
 }

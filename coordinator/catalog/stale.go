@@ -41,7 +41,7 @@ func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
 	}
 	for _, c := range m.Stale {
 		by := s.ByNumber(c.Member)
-		if by != nil && by.Process == c.Process && by.State != directory.Down && !s.mayHaveStopped(by) && (fit == nil || fit(by)) {
+		if by != nil && by.IncarnationID == c.IncarnationID && by.State != directory.Down && !s.mayHaveStopped(by) && (fit == nil || fit(by)) {
 			return by
 		}
 	}

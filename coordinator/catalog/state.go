@@ -37,7 +37,7 @@ type State struct {
 	recoveries uint32
 	cluster    string
 	roster
-	processes
+	incarnationHistory
 	shards []shard
 	library
 	lossLog
@@ -93,7 +93,7 @@ func (s *State) Directory(slots *directory.Slots, self string, leader uint64, vo
 		panic("catalog: a directory of another number of shards")
 	}
 	d := &directory.Directory{
-		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastProcess: s.process, PreviousIncarnations: s.previous, Failovers: s.failovers,
+		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}

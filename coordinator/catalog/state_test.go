@@ -88,9 +88,9 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "about copies") {
 	case 0, 1, 2:
-		return NewReplicaAdd(&primary, other.process(), has)
+		return NewReplicaAdd(&primary, other.incarnationRef(), has)
 	case 3:
-		return NewReplicaDrop(&primary, other.process(), false)
+		return NewReplicaDrop(&primary, other.incarnationRef(), false)
 	case 4:
 		return NewCovered(&primary, has[:len(has)/2])
 	case 5:
@@ -99,7 +99,7 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
 		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Primary != who.Number })
-		return NewHandOver(who, other.process(), has, rapid.Bool().Draw(t, "lent"))
+		return NewHandOver(who, other.incarnationRef(), has, rapid.Bool().Draw(t, "lent"))
 	}
 	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
 		other = promoted
@@ -223,7 +223,7 @@ func TestDirectory(t *testing.T) {
 	got := s.Directory(slots, id("b"), 'a', []uint64{'c', 'a', 99})
 	member := func(n directory.Number, l string) directory.Member {
 		m := someone(l, 1, 0).Member
-		m.Number, m.Process, m.Since = n, directory.Process(n), 1
+		m.Number, m.IncarnationID, m.Since = n, directory.IncarnationID(n), 1
 		return m
 	}
 	down := member(3, "c")
@@ -232,7 +232,7 @@ func TestDirectory(t *testing.T) {
 		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
 		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, Since: 1}, {Primary: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
-		Leader:      1, Voters: []directory.Number{1, 3}, LastProcess: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
+		Leader:      1, Voters: []directory.Number{1, 3}, LastIncarnationID: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
@@ -297,14 +297,14 @@ func TestLimits(t *testing.T) {
 // all have been used.
 func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
 	s, apply := founded(t, 1, "a", "b")
-	last := s.ByID(id("b")).Process
+	last := s.ByID(id("b")).IncarnationID
 	for n := uint64(2); n < 9; n++ {
 		apply(again("b", n, 'b', nil, 0))
 		b := s.ByID(id("b"))
-		if b.Process != last+1 {
-			t.Fatalf("process %d after %d", b.Process, last)
+		if b.IncarnationID != last+1 {
+			t.Fatalf("process %d after %d", b.IncarnationID, last)
 		}
-		last = b.Process
+		last = b.IncarnationID
 		if n%3 == 0 {
 			apply(NewLeaving(b.ID, 0))
 			apply(NewLeft(b.ID))
@@ -313,9 +313,9 @@ func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
 			}
 		}
 	}
-	s.process = directory.MaxProcess
+	s.lastIncarnationID = directory.MaxIncarnationID
 	apply(again("b", 9, 'b', nil, 0))
-	if p := s.ByID(id("b")).Process; p != 2 { // 1 is a's
+	if p := s.ByID(id("b")).IncarnationID; p != 2 { // 1 is a's
 		t.Errorf("process %d", p)
 	}
 }

@@ -185,9 +185,9 @@ func (p *play) entry(command string, a args) *Entry {
 }
 
 // process returns the process that the second word names.
-func (p *play) process(a args) Process {
+func (p *play) process(a args) IncarnationRef {
 	by := p.s.ByID(id(a.word(1)))
-	return Process{by.ID, a.number("by", by.Incarnation)}
+	return IncarnationRef{by.ID, a.number("by", by.Incarnation)}
 }
 
 func (p *play) run(line string) string {
@@ -269,12 +269,12 @@ func show(s *State) string {
 		}
 		for _, c := range m.InSync {
 			if c != (directory.Replica{}) {
-				fmt.Fprintf(&b, "  copied by process %d of member %d\n", c.Process, c.Member)
+				fmt.Fprintf(&b, "  copied by process %d of member %d\n", c.IncarnationID, c.Member)
 			}
 		}
 	}
 	for _, f := range s.previous {
-		fmt.Fprintf(&b, "process %d was member %d", f.Process, f.Member)
+		fmt.Fprintf(&b, "process %d was member %d", f.IncarnationID, f.Member)
 		if f.As != 0 {
 			fmt.Fprintf(&b, " as %d by the log of %d", f.As, f.Log)
 		}

@@ -31,7 +31,7 @@ func supports(m *troupev1.CatalogMember, version uint32) bool {
 func NewRaise(members []Member, version uint32) *Entry {
 	e := &troupev1.CatalogRaise{ClusterVersion: version}
 	for i := range members {
-		e.Members = append(e.Members, members[i].process().encode())
+		e.Members = append(e.Members, members[i].incarnationRef().encode())
 	}
 	return &Entry{Change: &troupev1.CatalogEntry_Raise{Raise: e}}
 }

@@ -17,7 +17,7 @@ import (
 // processFile names the last process that had the lock on the node's directory.
 const processFile = "process.json"
 
-type lastProcess struct {
+type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`
 	Boot        string `json:"boot"` // of the machine: after another one the lock proves nothing
 }
@@ -29,7 +29,7 @@ func (h *folder) begin(incarnation uint64) (ended uint64, err error) {
 		return 0, nil
 	}
 	name := filepath.Join(h.dir, processFile)
-	now, was := lastProcess{incarnation, clock.Boot()}, lastProcess{}
+	now, was := incarnationRecord{incarnation, clock.Boot()}, incarnationRecord{}
 	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &was) == nil && was.Boot == now.Boot && now.Boot != "" {
 		ended = was.Incarnation
 	}

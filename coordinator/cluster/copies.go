@@ -11,14 +11,14 @@ import (
 )
 
 // errProcessOver: the process that a copy is at, or this one, is over.
-var errProcessOver = errors.New("the process is over")
+var errIncarnationEnded = errors.New("the process is over")
 
 // AddCopy says that a process has a copy of all of this node's log, and the data of these shards under their present epochs.
 // From before the call until DropCopy has returned nothing counts as safe that is not there. It returns once the catalog has
 // it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
 // shard, or has one under another epoch by now.
 func (c *Cluster) AddReplica(ctx context.Context, at directory.Replica, has []directory.Kept) error {
-	return c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+	return c.agree(ctx, at, func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(me, by, has)
 	})
 }
@@ -27,7 +27,7 @@ func (c *Cluster) AddReplica(ctx context.Context, at directory.Replica, has []di
 // alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
 // over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
 func (c *Cluster) DropReplica(ctx context.Context, at directory.Replica, alone, retained bool) error {
-	err := c.agree(ctx, at, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+	err := c.agree(ctx, at, func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(me, by, alone)
 		e.GetCopyDrop().Retained = retained
 		return e
@@ -43,7 +43,7 @@ func (c *Cluster) DropReplica(ctx context.Context, at directory.Replica, alone, 
 func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
 	m, ok := c.store.member()
 	if !ok || m.Incarnation != c.incarnation {
-		return errProcessOver
+		return errIncarnationEnded
 	}
 	if _, err := c.Propose(ctx, catalog.NewCovered(&m, has)); !errors.Is(err, catalog.StaleEpoch) {
 		return err
@@ -55,7 +55,7 @@ func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
 // log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
 // the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
 func (c *Cluster) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
-	err := c.agree(ctx, to, func(me *catalog.Member, by catalog.Process) *catalog.Entry {
+	err := c.agree(ctx, to, func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewHandOver(me, by, shards, lent)
 	})
 	if err == nil {
@@ -76,20 +76,20 @@ var errReplicaEnded = errors.New("the copy's process is over")
 
 // agree proposes an entry about a copy of this node's log until it is certain what has become of it. An entry names what the
 // catalog had before, so one that arrives twice, or late, has no effect.
-func (c *Cluster) agree(ctx context.Context, at directory.Replica, entry func(me *catalog.Member, by catalog.Process) *catalog.Entry) error {
+func (c *Cluster) agree(ctx context.Context, at directory.Replica, entry func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
-		err, over := errProcessOver, false
+		err, over := errIncarnationEnded, false
 		c.store.with(func(s *catalog.State) {
 			me, by := s.ByID(c.id.ID), s.ByNumber(at.Member)
 			switch {
 			case me == nil || me.Incarnation != c.incarnation:
-			case by == nil || by.Process != at.Process || by.Incarnation == 0:
+			case by == nil || by.IncarnationID != at.IncarnationID || by.Incarnation == 0:
 				if err = errReplicaEnded; me.StoredAt != 0 { // a copy on a disk counts until it is dropped
-					e, err, over = catalog.NewReplicaDrop(me, catalog.Process{}, false), nil, true
+					e, err, over = catalog.NewReplicaDrop(me, catalog.IncarnationRef{}, false), nil, true
 				}
 			default:
-				e, err = entry(me, catalog.Process{ID: by.ID, Incarnation: by.Incarnation}), nil
+				e, err = entry(me, catalog.IncarnationRef{ID: by.ID, Incarnation: by.Incarnation}), nil
 			}
 		})
 		if err != nil {

@@ -22,7 +22,7 @@ func (n *node) has() (all []directory.Kept) {
 
 func (n *node) process() directory.Replica {
 	me := n.Directory().Me()
-	return directory.Replica{Member: me.Number, Process: me.Process}
+	return directory.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
 }
 
 // copyAt makes another node's process a copy of n's log.
@@ -73,7 +73,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
 	d := heir.Directory()
-	if answers, as := d.Heir(was.Process); answers.Number != d.Self || as != was.Process || d.Member(was.Number).State != directory.Down {
+	if answers, as := d.Heir(was.IncarnationID); answers.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := heir.Cover(within(t), heir.has()); err != nil {
@@ -84,13 +84,13 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.cut(lost, false)
 	g.wait("the news at the node that was away", lost.isDeposed)
-	if err := lost.DropReplica(within(t), heir.process(), false, false); !errors.Is(err, errProcessOver) {
+	if err := lost.DropReplica(within(t), heir.process(), false, false); !errors.Is(err, errIncarnationEnded) {
 		t.Error("a process that is over drops a copy:", err)
 	}
 	o := g.again(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Directory().Me(); now.Number != was.Number || now.Process == was.Process || n.Owned() != 0 {
+	if now := n.Directory().Me(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
 		t.Errorf("%+v was %+v", now, was)
 	}
 	g.oneCluster(3)
@@ -131,7 +131,7 @@ func TestAloneIsTakenOver(t *testing.T) {
 		switch err := n.DropReplica(within(t), by.process(), true, false); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
-		case err == nil || errors.Is(err, errProcessOver):
+		case err == nil || errors.Is(err, errIncarnationEnded):
 			_ = n.AddReplica(within(t), by.process(), n.has())
 		default:
 			t.Fatal(err)

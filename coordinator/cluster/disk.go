@@ -53,7 +53,7 @@ func (c *Cluster) claimHanded(ctx context.Context) (sought []int) {
 	if c.o.Disk == nil || c.hooks.Load() != nil || len(c.o.Disk.RestartInfo().Stored) == 0 || !c.caughtUp(ctx) {
 		return nil
 	}
-	var all map[directory.Process]map[int]uint64
+	var all map[directory.IncarnationID]map[int]uint64
 	disk, has := c.o.Disk.ID(), c.o.Disk.Kept()
 	c.store.with(func(s *catalog.State) {
 		if m := s.ByID(c.id.ID); m != nil && m.Disk == disk && m.Incarnation != c.incarnation {
@@ -85,8 +85,8 @@ func (c *Cluster) storedShardsAfterSearch(sought []int) []directory.Kept {
 }
 
 // unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.
-func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[directory.Process]map[int]uint64 {
-	all := map[directory.Process]map[int]uint64{}
+func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[directory.IncarnationID]map[int]uint64 {
+	all := map[directory.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
 		a := s.Assignment(i)
 		is := func(k directory.Kept) bool { return k.Shard == i && a.IsIn(k) }

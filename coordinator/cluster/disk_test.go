@@ -122,9 +122,9 @@ func handUnopened(t *testing.T) error {
 	d, at := from.Directory(), to.Directory().Me()
 	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
-	to.o.Disk.(*memory).stored = []directory.Process{d.Me().Process}
+	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.Me().IncarnationID}
 	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, Process: at.Process}, gift, false, func(uint64) {}); err != nil {
+	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Directory()); len(gone) > 0 {

@@ -21,7 +21,7 @@ type memory struct {
 	arrived map[int]directory.Assignment
 	aside   int // how often it was set aside
 	// stored are the processes whose copies it has, with all shards.
-	stored []directory.Process
+	stored []directory.IncarnationID
 }
 
 func newMemory() *memory {
@@ -55,7 +55,7 @@ func (m *memory) SetAside() (string, error) {
 
 func (m *memory) RestartInfo() catalog.RestartInfo { return catalog.RestartInfo{Stored: m.stored} }
 
-func (m *memory) Handed(by directory.Process, epochs map[int]uint64) error {
+func (m *memory) Handed(by directory.IncarnationID, epochs map[int]uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for n, epoch := range epochs {

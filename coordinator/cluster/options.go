@@ -74,7 +74,7 @@ type Disk interface {
 	Rewind(position uint64) error
 	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed
 	// them over. It is called before the node has shards.
-	Handed(by directory.Process, epochs map[int]uint64) error
+	Handed(by directory.IncarnationID, epochs map[int]uint64) error
 }
 
 // Founding is what a cluster has that this node founds.

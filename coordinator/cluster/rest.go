@@ -26,7 +26,7 @@ func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 	})
 	m, ok := c.store.member()
 	if !ok || m.Incarnation != c.incarnation {
-		return errProcessOver
+		return errIncarnationEnded
 	}
 	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, time.Now().UnixMilli()))
 	if err != nil {

@@ -124,7 +124,7 @@ func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request)
 	for i := range nodes {
 		all.Go(func() {
 			own := r
-			own.To = nodes[i].Process
+			own.To = nodes[i].IncarnationID
 			if answers[i], errs[i] = c.Ask(ctx, &nodes[i], own); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s: %w", nodes[i].Name, errs[i])
 			}
@@ -136,7 +136,7 @@ func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request)
 
 func positions(nodes []directory.Member, answers []Answer) (all []catalog.Position) {
 	for i, a := range answers {
-		all = append(all, catalog.Position{Process: nodes[i].Process, Position: a.Position, Boot: a.Boot})
+		all = append(all, catalog.Position{IncarnationID: nodes[i].IncarnationID, Position: a.Position, Boot: a.Boot})
 	}
 	return all
 }

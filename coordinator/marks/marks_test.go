@@ -26,20 +26,20 @@ type world struct {
 func newWorld() *world {
 	w := &world{d: &directory.Directory{}, asked: func(int, Request) {}}
 	for i := range 3 {
-		w.d.Members = append(w.d.Members, directory.Member{Process: directory.Process(i + 1), Abilities: directory.Abilities{Disk: 1}})
+		w.d.Members = append(w.d.Members, directory.Member{IncarnationID: directory.IncarnationID(i + 1), Abilities: directory.Abilities{Disk: 1}})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
 	}
 	return w
 }
 
 func (w *world) Marked() bool                                      { return true }
-func (w *world) Ready(directory.Process, uint64) bool              { return true }
+func (w *world) Ready(directory.IncarnationID, uint64) bool        { return true }
 func (w *world) Keep(context.Context, *catalog.Mark) (bool, error) { return true, nil }
 func (w *world) Led() *directory.Directory                         { return w.d }
 
 func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error) {
-	w.asked(int(to.Process-1), r)
-	return w.nodes[to.Process-1].Answer(ctx, r)
+	w.asked(int(to.IncarnationID-1), r)
+	return w.nodes[to.IncarnationID-1].Answer(ctx, r)
 }
 
 func (w *world) Last() catalog.Mark {

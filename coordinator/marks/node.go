@@ -15,7 +15,7 @@ import (
 // Request is a step of a mark. It goes between nodes as JSON, so names and values stay.
 type Request struct {
 	Step  int
-	To    directory.Process
+	To    directory.IncarnationID
 	Round uint64        // the same in all steps of one attempt
 	Hold  time.Duration // how long output may be held back
 	Mark  catalog.Mark  // with the number of the one before, and with positions in the last step
@@ -43,7 +43,7 @@ type Disk interface {
 	// Marked tells whether the node takes part in marks.
 	Marked() bool
 	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
-	Ready(p directory.Process, layout uint64) bool
+	Ready(p directory.IncarnationID, layout uint64) bool
 	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
 	Keep(ctx context.Context, m *catalog.Mark) (replicas bool, err error)
 }

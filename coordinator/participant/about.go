@@ -65,8 +65,8 @@ func (p *participant) about() []byte {
 type Promise struct {
 	Saga         engine.SagaID
 	Attempt      uint64
-	Of           directory.Process // that has promised, if the node has taken that over from it; 0: the node's own did
-	Participants []directory.Process
+	Of           directory.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
+	Participants []directory.IncarnationID
 	Locks        map[int][]locks.Key // by shard
 }
 
@@ -74,13 +74,13 @@ var errAbout = errors.New("participant: the log says of a prepared saga what thi
 
 // ReadPromise reads what the log has about a participant.
 func ReadPromise(id changelog.Saga, about []byte) (*Promise, error) {
-	p := &Promise{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Of: directory.Process(id.Of), Locks: map[int][]locks.Key{}}
+	p := &Promise{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Of: directory.IncarnationID(id.Of), Locks: map[int][]locks.Key{}}
 	r := aboutReader{rest: about}
 	if version := r.number(); version != aboutVersion {
 		return nil, errAbout
 	}
 	for n := r.number(); n > 0 && !r.bad; n-- {
-		p.Participants = append(p.Participants, directory.Process(r.number()))
+		p.Participants = append(p.Participants, directory.IncarnationID(r.number()))
 	}
 	for len(r.rest) > 0 && !r.bad {
 		shard, db, name := int(r.number()), r.number(), r.text()

@@ -20,16 +20,16 @@ type Eras struct {
 
 // debt is an order to keep an outcome of an era, which a process has not answered yet.
 type debt struct {
-	to  directory.Process
+	to  directory.IncarnationID
 	era uint32
 }
 
 // Owe notes that a process is out of reach and must not forget the outcome of a saga of this era. Eras go on for all other
 // processes, so that these need not remember more and more. Pay must follow, once it has heard so.
-func (e *Eras) Owe(to directory.Process, era uint32) { e.count(debt{to, era}, 1) }
+func (e *Eras) Owe(to directory.IncarnationID, era uint32) { e.count(debt{to, era}, 1) }
 
 // Pay ends what Owe has begun.
-func (e *Eras) Pay(to directory.Process, era uint32) { e.count(debt{to, era}, -1) }
+func (e *Eras) Pay(to directory.IncarnationID, era uint32) { e.count(debt{to, era}, -1) }
 
 func (e *Eras) count(d debt, more int) {
 	e.mu.Lock()
@@ -44,7 +44,7 @@ func (e *Eras) count(d debt, more int) {
 }
 
 // Early tells whether an order of this era must not go to a process yet, as it would make that forget too much.
-func (e *Eras) Early(to directory.Process, era uint32) bool {
+func (e *Eras) Early(to directory.IncarnationID, era uint32) bool {
 	if !e.owing.Load() {
 		return false
 	}

@@ -31,7 +31,7 @@ func TestOutcomeOutlastsTheReturn(t *testing.T) {
 func TestNoRefusalWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	for _, m := range n.nodes {
-		m.process = func(engine.SagaID) directory.Process { return 1 }
+		m.process = func(engine.SagaID) directory.IncarnationID { return 1 }
 	}
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)

@@ -41,12 +41,12 @@ type round struct {
 type vote struct {
 	// prepared is as of the last round: it has promised to do what is decided.
 	prepared  bool
-	confirms  bool                // it was prepared before the last round, which only asks whether its locks are still there
-	undecided []directory.Process // participants whose Yes is still wanted
-	bound     bool                // its Yes has been given, or is being counted, or may have been by an earlier process
-	alone     bool                // the coordinator has failed
-	assumed   bool                // the Yes of a participant that was lost with its data has been assumed
-	missed    int                 // how often others were asked while one was down, or cut off
+	confirms  bool                      // it was prepared before the last round, which only asks whether its locks are still there
+	undecided []directory.IncarnationID // participants whose Yes is still wanted
+	bound     bool                      // its Yes has been given, or is being counted, or may have been by an earlier process
+	alone     bool                      // the coordinator has failed
+	assumed   bool                      // the Yes of a participant that was lost with its data has been assumed
+	missed    int                       // how often others were asked while one was down, or cut off
 }
 
 // end is of a participant that has ended.

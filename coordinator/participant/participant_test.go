@@ -17,16 +17,16 @@ import (
 type net struct {
 	t        *testing.T
 	now      int64
-	nodes    map[directory.Process]*node
-	standing map[directory.Process]Standing
-	heirs    map[directory.Process]directory.Process // of processes that have ended
+	nodes    map[directory.IncarnationID]*node
+	standing map[directory.IncarnationID]Standing
+	heirs    map[directory.IncarnationID]directory.IncarnationID // of processes that have ended
 	missing  bool
 }
 
 type node struct {
 	*Participants
 	net   *net
-	self  directory.Process
+	self  directory.IncarnationID
 	tasks []string        // that shards were given
 	told  []string        // what the coordinator was told
 	busy  []*engine.Task  // that wait at shards
@@ -39,16 +39,16 @@ type node struct {
 const coordinator = 9
 
 func newNet(t *testing.T) *net {
-	n := &net{t: t, now: 1_000_000, nodes: map[directory.Process]*node{}, standing: map[directory.Process]Standing{}, heirs: map[directory.Process]directory.Process{}}
-	for _, p := range []directory.Process{1, 2} {
+	n := &net{t: t, now: 1_000_000, nodes: map[directory.IncarnationID]*node{}, standing: map[directory.IncarnationID]Standing{}, heirs: map[directory.IncarnationID]directory.IncarnationID{}}
+	for _, p := range []directory.IncarnationID{1, 2} {
 		m := &node{net: n, self: p, holds: map[int]bool{}}
-		m.Participants = New(m, 0, func(engine.SagaID) directory.Process { return coordinator })
+		m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
 		n.nodes[p] = m
 	}
 	return n
 }
 
-func (n *node) Self() directory.Process { return n.self }
+func (n *node) Self() directory.IncarnationID { return n.self }
 
 // Do runs each task as if its steps had answered with the shard's number.
 func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
@@ -73,7 +73,7 @@ func answer(t *engine.Task) {
 
 func (n *node) Tell(a *engine.Answer) { n.told = append(n.told, text(a)) }
 
-func (n *node) Ask(to directory.Process, o *engine.Order) {
+func (n *node) Ask(to directory.IncarnationID, o *engine.Order) {
 	o.Now = n.net.now
 	heir, standing := n.Heir(to)
 	if standing != Up {
@@ -83,11 +83,11 @@ func (n *node) Ask(to directory.Process, o *engine.Order) {
 	n.net.nodes[heir].Take(o)
 }
 
-func (n *node) Standing(p directory.Process) Standing { return n.net.standing[p] }
-func (n *node) Missing() bool                         { return n.net.missing }
-func (n *node) Log() *changelog.Log                   { return n.log }
+func (n *node) Standing(p directory.IncarnationID) Standing { return n.net.standing[p] }
+func (n *node) Missing() bool                               { return n.net.missing }
+func (n *node) Log() *changelog.Log                         { return n.log }
 
-func (n *node) Heir(p directory.Process) (directory.Process, Standing) {
+func (n *node) Heir(p directory.IncarnationID) (directory.IncarnationID, Standing) {
 	if heir := n.net.heirs[p]; heir != 0 {
 		p = heir
 	}
@@ -113,10 +113,10 @@ func text(a *engine.Answer) string {
 }
 
 // run orders a round on shards; all are asked to prepare if prepare says so.
-func (n *net) run(at directory.Process, attempt uint64, round uint32, prepare bool, shards ...int) string {
+func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
 	o := &engine.Order{Kind: engine.OrderRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
-		o.Prepare = []directory.Process{1, 2}
+		o.Prepare = []directory.IncarnationID{1, 2}
 	}
 	for _, s := range shards {
 		o.Work = append(o.Work, engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
@@ -124,7 +124,7 @@ func (n *net) run(at directory.Process, attempt uint64, round uint32, prepare bo
 	return text(n.nodes[at].Take(o))
 }
 
-func (n *net) end(at directory.Process, kind engine.OrderKind, attempt uint64) string {
+func (n *net) end(at directory.IncarnationID, kind engine.OrderKind, attempt uint64) string {
 	return text(n.nodes[at].Take(&engine.Order{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
 }
 
@@ -146,7 +146,7 @@ func (n *net) expect(what, got, want string) {
 }
 
 // did expects the tasks that a node's shards have had since.
-func (n *net) did(at directory.Process, want ...string) {
+func (n *net) did(at directory.IncarnationID, want ...string) {
 	n.t.Helper()
 	if m := n.nodes[at]; !slices.Equal(m.tasks, want) {
 		n.t.Errorf("process %d has done %q, want %q", at, m.tasks, want)
@@ -252,9 +252,9 @@ func TestYesBindsWhileAsked(t *testing.T) {
 // Who knows that the saga was committed says so, also if others cannot be asked.
 func TestOneKnowsTheOutcome(t *testing.T) {
 	n := newNet(t)
-	for _, p := range []directory.Process{1, 2} {
+	for _, p := range []directory.IncarnationID{1, 2} {
 		n.nodes[p].Take(&engine.Order{
-			Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.Process{1, 2, coordinator},
+			Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
 			Work: []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
@@ -313,7 +313,7 @@ func TestEras(t *testing.T) {
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
 	n.nodes[1].Take(&engine.Order{
-		Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.Process{1, 2, coordinator},
+		Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.standing[coordinator], n.standing[2] = Down, Down

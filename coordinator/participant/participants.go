@@ -13,7 +13,7 @@ import (
 // Host is the node as its participants know it. Its methods do not block.
 type Host interface {
 	// Self is the number of this process.
-	Self() directory.Process
+	Self() directory.IncarnationID
 	// Do has a shard of this node carry out a task, a copy of it (engine.Task.Post) if the
 	// shard is busy.
 	Do(t *engine.Task)
@@ -22,12 +22,12 @@ type Host interface {
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
 	Tell(a *engine.Answer)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
-	Ask(to directory.Process, o *engine.Order)
+	Ask(to directory.IncarnationID, o *engine.Order)
 	// Standing tells what is known of a process.
-	Standing(p directory.Process) Standing
+	Standing(p directory.IncarnationID) Standing
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
 	// has taken that over, or a later one of its member, which has p's data from its disk.
-	Heir(p directory.Process) (directory.Process, Standing)
+	Heir(p directory.IncarnationID) (directory.IncarnationID, Standing)
 	// Missing reports whether a member is down or unreachable. It may ask for an outcome later even if it has no disk,
 	// because its process may be alive.
 	Missing() bool
@@ -49,10 +49,10 @@ const (
 // Participants are those of a node. They may be used from any goroutine.
 type Participants struct {
 	host Host
-	of   directory.Process // whose promises they keep that was another node's; 0: of this node's processes
+	of   directory.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
 	done func(*engine.Task)
 	// process returns the number of the process that coordinates a saga.
-	process func(engine.SagaID) directory.Process
+	process func(engine.SagaID) directory.IncarnationID
 	asleep  atomic.Bool // see Sleep
 	stripes [stripes]stripe
 }
@@ -63,18 +63,18 @@ const stripes = 16
 type stripe struct {
 	mu   sync.Mutex
 	live map[engine.SagaID]*participant
-	eras map[directory.Process]*era
+	eras map[directory.IncarnationID]*era
 	now  int64 // of the last Tick
 	recoveredOutcomes
 }
 
 // New returns the participants of a node; of is 0. Or it returns those of a process of another node, of, that has
 // ended and whose promises this one has taken over. Then host.Self is of.
-func New(host Host, of directory.Process, process func(engine.SagaID) directory.Process) *Participants {
+func New(host Host, of directory.IncarnationID, process func(engine.SagaID) directory.IncarnationID) *Participants {
 	n := &Participants{host: host, of: of, process: process}
 	n.done = n.finished
 	for i := range n.stripes {
-		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[directory.Process]*era{}
+		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[directory.IncarnationID]*era{}
 	}
 	return n
 }

@@ -22,11 +22,11 @@ func (n *net) keep() *net {
 }
 
 // restart ends a process and begins another, with the next number but ten, that has what its log says.
-func (n *net) restart(p directory.Process) directory.Process {
+func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
 	n.t.Helper()
 	was, next := n.nodes[p], p+10
 	m := &node{net: n, self: next, holds: map[int]bool{}, log: changelog.New()}
-	m.Participants = New(m, 0, func(engine.SagaID) directory.Process { return coordinator })
+	m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
 	was.log.Pass()
 	prepared := map[changelog.Saga]*Promise{}
 	if err := changelog.Each(was.disk, func(r *changelog.Record) (err error) {
@@ -176,7 +176,7 @@ func TestPromisesAreRead(t *testing.T) {
 	n.nodes[1].log.Pass()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
 		p, err := ReadPromise(r.Saga, r.About)
-		if err != nil || !slices.Equal(p.Participants, []directory.Process{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
+		if err != nil || !slices.Equal(p.Participants, []directory.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
 			t.Errorf("%+v, %v", p, err)
 		}
 		for i := range r.About {

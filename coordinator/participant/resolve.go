@@ -28,7 +28,7 @@ const (
 	longestTick = 30_000
 )
 
-func (s *stripe) era(p directory.Process) *era {
+func (s *stripe) era(p directory.IncarnationID) *era {
 	e := s.eras[p]
 	if e == nil {
 		e = &era{}
@@ -117,7 +117,7 @@ func (n *Participants) voted(s *stripe, o *engine.Order) {
 		return
 	}
 	if o.Kind == engine.OrderYes {
-		p.undecided = slices.DeleteFunc(p.undecided, func(q directory.Process) bool {
+		p.undecided = slices.DeleteFunc(p.undecided, func(q directory.IncarnationID) bool {
 			heir, _ := n.host.Heir(q)
 			return q == o.From || heir == o.From
 		})
@@ -238,7 +238,7 @@ func (p *participant) says() *engine.Answer {
 
 // resolve ends a participant without its coordinator: it aborts, or asks the others. s.mu is
 // held, and given back.
-func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.Process, now int64) {
+func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.IncarnationID, now int64) {
 	if !p.prepared || p.state == running {
 		s.finish(n, p, aborted, true)
 		s.mu.Unlock()
@@ -247,7 +247,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	}
 	self := n.host.Self()
 	p.bound, p.heard = true, now
-	p.undecided = slices.DeleteFunc(p.undecided, func(q directory.Process) bool {
+	p.undecided = slices.DeleteFunc(p.undecided, func(q directory.IncarnationID) bool {
 		heir, standing := n.host.Heir(q)
 		p.assumed = p.assumed || heir != self && standing == Gone
 		return heir == self || standing == Gone
@@ -286,8 +286,8 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 }
 
 // anyIs tells whether one of those who answer for these processes has this standing.
-func (n *Participants) anyIs(standing Standing, of []directory.Process) bool {
-	return slices.ContainsFunc(of, func(p directory.Process) bool {
+func (n *Participants) anyIs(standing Standing, of []directory.IncarnationID) bool {
+	return slices.ContainsFunc(of, func(p directory.IncarnationID) bool {
 		_, has := n.host.Heir(p)
 		return has == standing
 	})

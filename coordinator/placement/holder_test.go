@@ -42,7 +42,7 @@ type changing struct{ directory.Directory }
 func (c *changing) step(self, other directory.Number) bool {
 	c.Self = self
 	me, replica, wanted := c.Me(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
-	at := directory.Replica{Member: other, Process: replica.Process}
+	at := directory.Replica{Member: other, IncarnationID: replica.IncarnationID}
 	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.HasInSyncReplica(c.Member(n)) })
 	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
@@ -82,7 +82,7 @@ func TestRingTakesMembersIn(t *testing.T) {
 		n := c.ReplicationFactor + 1 + random.IntN(4)
 		comes := directory.Number(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
-			c.Members = append(c.Members, directory.Member{Number: directory.Number(i), Process: directory.Process(i), Standing: directory.Standing{State: directory.Up}})
+			c.Members = append(c.Members, directory.Member{Number: directory.Number(i), IncarnationID: directory.IncarnationID(i), Standing: directory.Standing{State: directory.Up}})
 		}
 		c.Member(comes).State = directory.Down
 		c.settle(random, func() {})

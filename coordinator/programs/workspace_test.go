@@ -28,7 +28,7 @@ type courier struct {
 	reply        string
 }
 
-func (d *courier) Order(_ directory.Number, _ directory.Process, o *engine.Order) *engine.Answer {
+func (d *courier) Order(_ directory.Number, _ directory.IncarnationID, o *engine.Order) *engine.Answer {
 	kind, steps := map[engine.OrderKind]string{engine.OrderRun: "run", engine.OrderCommit: "commit", engine.OrderAbort: "abort"}[o.Kind], 0
 	if len(o.Prepare) > 0 {
 		kind = "prepare"
@@ -44,7 +44,7 @@ func (d *courier) Order(_ directory.Number, _ directory.Process, o *engine.Order
 }
 
 // Self implements participant.Host: in tests all shards are at the first process.
-func (d *courier) Self() directory.Process { return 1 }
+func (d *courier) Self() directory.IncarnationID { return 1 }
 
 // Do implements participant.Host.
 func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.Do(t) }
@@ -56,13 +56,13 @@ func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len
 func (d *courier) Tell(a *engine.Answer) { d.Answer(a) }
 
 // Ask implements participant.Host.
-func (d *courier) Ask(directory.Process, *engine.Order) { panic("nobody is to be asked") }
+func (d *courier) Ask(directory.IncarnationID, *engine.Order) { panic("nobody is to be asked") }
 
 // Standing implements participant.Host.
-func (d *courier) Standing(directory.Process) participant.Standing { return participant.Up }
+func (d *courier) Standing(directory.IncarnationID) participant.Standing { return participant.Up }
 
 // Heir implements participant.Host.
-func (d *courier) Heir(p directory.Process) (directory.Process, participant.Standing) {
+func (d *courier) Heir(p directory.IncarnationID) (directory.IncarnationID, participant.Standing) {
 	return p, participant.Up
 }
 
@@ -84,7 +84,7 @@ func (d *courier) Reply(out *reply.Writer, _ []func()) {
 func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 	n.t.Helper()
 	d := &courier{n: n}
-	d.participants = participant.New(d, 0, saga.ProcessOf)
+	d.participants = participant.New(d, 0, saga.IncarnationOf)
 	for i, h := range n.env.Shards {
 		h.Engine.Join(i, d)
 	}

@@ -112,8 +112,8 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 // then the saga need not hold up its era any more.
 func (c *Coordinator) keepFor(away *link) {
 	if away.owed == 0 && away.waiting {
-		_, as := c.env.directory().Heir(away.process)
-		away.owed = cmp.Or(as, away.process)
+		_, as := c.env.directory().Heir(away.incarnation)
+		away.owed = cmp.Or(as, away.incarnation)
 		c.env.Eras.Owe(away.owed, c.era)
 	}
 	if !c.kept {
@@ -137,7 +137,7 @@ func (c *Coordinator) RetainOutcome() {
 			defer func() { _ = recover() }()
 			o := c.head(engine.OrderCommit)
 			o.Keep = true
-			c.port.Order(c.links[i].to, c.links[i].process, o)
+			c.port.Order(c.links[i].to, c.links[i].incarnation, o)
 		}()
 	}
 }
@@ -223,7 +223,7 @@ func (c *Coordinator) aborted() {
 		}
 		// All others went down or are cut off that were asked to prepare, and some may be back with what they have promised. Until
 		// then the participant on this node keeps its keys.
-		c.port.Order(c.links[i].to, c.links[i].process, c.head(engine.OrderResolve))
+		c.port.Order(c.links[i].to, c.links[i].incarnation, c.head(engine.OrderResolve))
 	}
 	switch {
 	case c.voting(): // all that were asked have gone down or are cut off: they may have committed before

@@ -150,9 +150,9 @@ func (e *Env) scriptSeed() uint32 {
 // millisecond, and the number of the coordinator's process. No identity is used twice: within a
 // process they grow, and another process has another number, whatever its clock says.
 const (
-	idEpoch       = 1_577_836_800_000 // 2020-01-01, Unix milliseconds
-	idProcessBits = 14
-	idSerialBits  = 9 // with more sagas in a millisecond, identities run ahead of the clock
+	idEpoch           = 1_577_836_800_000 // 2020-01-01, Unix milliseconds
+	idIncarnationBits = 14
+	idSerialBits      = 9 // with more sagas in a millisecond, identities run ahead of the clock
 )
 
 // NewID returns the identity of a new saga. It is also its age, among all nodes' sagas as exactly
@@ -162,7 +162,7 @@ func (e *Env) NewID(now int64) engine.SagaID {
 		was := e.ids.Load()
 		id := max(was+1, uint64(max(now-idEpoch, 1))<<idSerialBits)
 		if e.ids.CompareAndSwap(was, id) {
-			return engine.SagaID(id<<idProcessBits | uint64(e.Process()))
+			return engine.SagaID(id<<idIncarnationBits | uint64(e.Incarnation()))
 		}
 	}
 }
@@ -176,16 +176,16 @@ func (e *Env) directory() *directory.Directory {
 }
 
 // Process returns the number of this process, 0 before the node is a member.
-func (e *Env) Process() directory.Process {
+func (e *Env) Incarnation() directory.IncarnationID {
 	if me := e.directory().Me(); me != nil {
-		return me.Process
+		return me.IncarnationID
 	}
 	return 0
 }
 
 // ProcessOf returns the process that coordinates a saga.
-func ProcessOf(id engine.SagaID) directory.Process {
-	return directory.Process(id & (1<<idProcessBits - 1))
+func IncarnationOf(id engine.SagaID) directory.IncarnationID {
+	return directory.IncarnationID(id & (1<<idIncarnationBits - 1))
 }
 
 // Find returns a command by its full name. It panics if there is none, as names come from the

@@ -89,7 +89,7 @@ func (c *Coordinator) noteFailedParticipants() {
 	d := c.env.directory()
 	failed := func(l link) bool {
 		m := d.Member(l.to)
-		return l.sent && l.to != d.Self && (l.lost || m == nil || m.Process != l.process || m.State == directory.Down)
+		return l.sent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == directory.Down)
 	}
 	if !slices.ContainsFunc(c.links, failed) {
 		return

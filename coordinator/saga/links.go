@@ -9,19 +9,19 @@ import (
 
 // link is what a coordinator knows of a participant.
 type link struct {
-	to      directory.Number
-	process directory.Process
-	owed    directory.Process // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
-	round   uint32
-	kind    engine.OrderKind // of the last order
-	reached bool             // one may have arrived
-	voted   bool             // it was asked to prepare
-	waiting bool             // it is not answered yet
-	quiet   bool             // since the last tick nothing was sent
-	stuck   bool             // it waits for locks
-	wrote   bool
-	sent    bool // steps were sent to it, rather than refused by this node
-	lost    bool // it became unreachable before the attempt was decided
+	to          directory.Number
+	incarnation directory.IncarnationID
+	owed        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
+	round       uint32
+	kind        engine.OrderKind // of the last order
+	reached     bool             // one may have arrived
+	voted       bool             // it was asked to prepare
+	waiting     bool             // it is not answered yet
+	quiet       bool             // since the last tick nothing was sent
+	stuck       bool             // it waits for locks
+	wrote       bool
+	sent        bool // steps were sent to it, rather than refused by this node
+	lost        bool // it became unreachable before the attempt was decided
 
 	// What the last round has answered.
 	out  []byte
@@ -42,13 +42,13 @@ func (list links) at(n directory.Number) int {
 }
 
 // from returns the index of the participant for which a process answers, -1 if there is none.
-func (list links) from(p directory.Process, e *Env) int {
-	if i := slices.IndexFunc(list, func(l link) bool { return l.process == p }); i >= 0 {
+func (list links) from(p directory.IncarnationID, e *Env) int {
+	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
 		return i
 	}
 	d := e.directory()
 	return slices.IndexFunc(list, func(l link) bool {
-		m, as := d.Heir(l.process)
+		m, as := d.Heir(l.incarnation)
 		return m != nil && as == p
 	})
 }
@@ -57,7 +57,7 @@ func (list links) from(p directory.Process, e *Env) int {
 // includes one that is down and has no disk, because its process may be alive behind a partition.
 func (list links) promised(d *directory.Directory) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
-		m, _ := d.Heir(l.process)
+		m, _ := d.Heir(l.incarnation)
 		return l.voted && l.reached && m != nil && m.Number != d.Self
 	})
 }

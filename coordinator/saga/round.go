@@ -32,7 +32,7 @@ func (c *Coordinator) link(shard int) int {
 	}
 	l := link{to: primary}
 	if m := c.where.Member(primary); m != nil {
-		l.process = m.Process
+		l.incarnation = m.IncarnationID
 	}
 	c.links = append(c.links, l)
 	return len(c.links) - 1
@@ -123,7 +123,7 @@ func (c *Coordinator) part(i int, vote bool) *engine.Order {
 	}
 	if vote {
 		for j := range c.links {
-			o.Prepare = append(o.Prepare, c.links[j].process)
+			o.Prepare = append(o.Prepare, c.links[j].incarnation)
 		}
 	}
 	if len(c.work) != c.env.Slots.Shards() {
@@ -277,7 +277,7 @@ func (c *Coordinator) dispatch(i int, o *engine.Order) {
 	l.kind, l.quiet, l.stuck = o.Kind, false, false
 	before := l.reached
 	l.reached = true // also if this panics
-	if a := c.port.Order(l.to, l.process, o); a != nil {
+	if a := c.port.Order(l.to, l.incarnation, o); a != nil {
 		l.reached = before || a.Kind < engine.AnswerLost
 		c.take(i, a)
 	} else if o.Kind == engine.OrderRun {

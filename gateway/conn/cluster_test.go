@@ -168,10 +168,10 @@ func TestCopies(t *testing.T) {
 	follow(func(d *directory.Directory) {
 		d.ReplicationFactor = 2
 		for i := range d.Members {
-			d.Members[i].Process = directory.Process(i + 1)
+			d.Members[i].IncarnationID = directory.IncarnationID(i + 1)
 		}
-		d.Members[0].InSync[0] = directory.Replica{Member: 2, Process: 2}
-		d.Members[1].InSync[0] = directory.Replica{Member: 1, Process: 1}
+		d.Members[0].InSync[0] = directory.Replica{Member: 2, IncarnationID: 2}
+		d.Members[1].InSync[0] = directory.Replica{Member: 1, IncarnationID: 1}
 	})
 	c, slots := dial(t, g), dialAt(t, g.SlotsAddr())
 	c.expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)

@@ -46,9 +46,9 @@ type watcher struct {
 
 // told is what a node said last.
 type told struct {
-	at      time.Time
-	node    *figures.Node
-	process directory.Process
+	at          time.Time
+	node        *figures.Node
+	incarnation directory.IncarnationID
 }
 
 func newWatcher(cfg *Config) *watcher {
@@ -135,7 +135,7 @@ func (w *watcher) cutOff() (nodes []directory.Number) {
 	defer w.mu.Unlock()
 	d := w.srv.Env.Where.Load()
 	for n, t := range w.told {
-		if m := d.Member(n); m != nil && n != d.Self && m.Process == t.process && !w.srv.Streams.Reachable(n) {
+		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.Streams.Reachable(n) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -184,7 +184,7 @@ func (w *watcher) take(f *figures.Node) {
 	defer w.mu.Unlock()
 	next := &told{at: time.Now(), node: f}
 	if m := w.srv.Env.Where.Load().Member(directory.Number(f.Number)); m != nil && w.srv.Loading() == "" {
-		next.process = m.Process
+		next.incarnation = m.IncarnationID
 	}
 	w.told[directory.Number(f.Number)] = next
 }

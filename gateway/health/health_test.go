@@ -96,11 +96,11 @@ func TestRest(t *testing.T) {
 		d := &directory.Directory{Slots: directory.Even(3), ReplicationFactor: 2, Voters: []directory.Number{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
 			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
-			m.Process = directory.Process(i + 1)
+			m.IncarnationID = directory.IncarnationID(i + 1)
 			d.Members = append(d.Members, m)
 		}
 		d.Members[1].State, d.Members[1].Restarting = state, true
-		d.Members[2].InSync[0] = directory.Replica{Member: 1, Process: 1}
+		d.Members[2].InSync[0] = directory.Replica{Member: 1, IncarnationID: 1}
 		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, Bare: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {

@@ -56,7 +56,7 @@ func (k keeper) open(c *localReplica, recall bool) {
 	c.mu.Lock()
 	done := k.o.Disk.Dir == "" || c.disk != stored{}
 	c.mu.Unlock()
-	path := folder(k.o.Disk.Dir, c.of.Process)
+	path := folder(k.o.Disk.Dir, c.of.IncarnationID)
 	if done {
 		return
 	}
@@ -116,7 +116,7 @@ func (k keeper) check(c *localReplica, err error) {
 	_ = c.disk.files.close() // it has the same error
 	c.disk = stored{failed: time.Now()}
 	k.o.Logger.Error("the copy of another node's shards is in memory only, until the disk takes it again", "member", c.of.Member,
-		"error", errors.Join(err, os.RemoveAll(folder(k.o.Disk.Dir, c.of.Process))))
+		"error", errors.Join(err, os.RemoveAll(folder(k.o.Disk.Dir, c.of.IncarnationID))))
 }
 
 // run looks after the files until the node stops.
@@ -158,7 +158,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 func (k keeper) counted(d *directory.Directory) (all []*localReplica) {
 	for i := range d.Members {
 		if m, me := &d.Members[i], d.Me(); me != nil && m.HasInSyncReplica(me) {
-			if c := k.copyOf(m.Process); c != nil {
+			if c := k.copyOf(m.IncarnationID); c != nil {
 				all = append(all, c)
 			}
 		}
@@ -173,7 +173,7 @@ func (k keeper) saveLent(d *directory.Directory) {
 		lent := func(a directory.Assignment) bool {
 			return a.Primary == m.Number && a.PreferredPrimary != 0 && a.PreferredPrimary == d.Self
 		}
-		if c := k.copyOf(m.Process); c != nil && slices.ContainsFunc(d.Assignments, lent) {
+		if c := k.copyOf(m.IncarnationID); c != nil && slices.ContainsFunc(d.Assignments, lent) {
 			c.with(func() {
 				if c.disk.files == nil && k.due(c) {
 					k.renew(c)
@@ -251,7 +251,7 @@ func (k keeper) rewrite(c *localReplica, d *directory.Directory) {
 func (k keeper) renew(c *localReplica) {
 	var err error
 	if c.disk.saved = 0; c.disk.files == nil {
-		c.disk.files, err = newFiles(folder(k.o.Disk.Dir, c.of.Process))
+		c.disk.files, err = newFiles(folder(k.o.Disk.Dir, c.of.IncarnationID))
 	} else {
 		c.disk.needed, err = c.disk.files.Cut()
 	}
@@ -327,7 +327,7 @@ func (p *Partners) Sync(ctx context.Context, at *catalog.Mark) (all bool, err er
 	d := p.o.Where.Load()
 	for _, c := range (keeper{p}).counted(d) {
 		c.mu.Lock()
-		for c.position < at.Of(c.of.Process).Position {
+		for c.position < at.Of(c.of.IncarnationID).Position {
 			c.mu.Unlock()
 			if c.endedFor(0) || !sleep(ctx, time.Millisecond) {
 				return false, errors.Join(errClosed, ctx.Err())

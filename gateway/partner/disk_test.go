@@ -193,8 +193,8 @@ func TestRewriteHoldsNothingUp(t *testing.T) {
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	d := *p.where.Load()
-	d.Self, d.Members = 2, []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
-	d.Members[0].InSync[0] = directory.Replica{Member: 2, Process: 2}
+	d.Self, d.Members = 2, []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
+	d.Members[0].InSync[0] = directory.Replica{Member: 2, IncarnationID: 2}
 	k, c := keeper{p.partner}, p.partner.copyOf(1)
 	for _, lacks := range []uint64{shards, 0} {
 		c.with(func() {
@@ -222,7 +222,7 @@ func TestHandedIsNotReplaced(t *testing.T) {
 	}
 	defer handed[0].KS.Close()
 	p.partner.tidy(p.where.Load())
-	l := p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load()
+	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.where.Load().Epoch} {
 		if got, err := l.askNumber(t.Context(), frameFollowed); got != want || err != nil {
 			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
@@ -282,7 +282,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	c.with(func() { c.disk.failed = c.disk.failed.Add(-diskAgain) })
 	lent := d
 	lent.Self, lent.Assignments = 2, []directory.Assignment{{Primary: 1, PreferredPrimary: 2}}
-	lent.Members = []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+	lent.Members = []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	if k.saveLent(&lent); k.unsaved(c) != 0 {
 		t.Error("a node whose disk works again does not get back what it has lent")
 	}

@@ -13,12 +13,12 @@ func TestExpire(t *testing.T) {
 	for _, counted := range []bool{false, true} {
 		p := newPair(t, 1)
 		d := *p.where.Load()
-		d.Self, d.Members = 2, []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}
+		d.Self, d.Members = 2, []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 		if counted {
-			d.Members[0].InSync[0] = directory.Replica{Member: 2, Process: 2}
+			d.Members[0].InSync[0] = directory.Replica{Member: 2, IncarnationID: 2}
 		}
 		sock, _ := net.Pipe()
-		c := newLocalReplica(directory.Replica{Member: 1, Process: 1}, sock, p.partner)
+		c := newLocalReplica(directory.Replica{Member: 1, IncarnationID: 1}, sock, p.partner)
 		p.partner.take(c)
 		p.partner.tidy(&d)
 		c.end.Store(new(time.Now().Add(time.Hour)))

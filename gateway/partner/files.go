@@ -32,16 +32,16 @@ type files struct {
 	fs *disk.OS
 }
 
-func folder(dir string, of directory.Process) string {
+func folder(dir string, of directory.IncarnationID) string {
 	return filepath.Join(dir, strconv.Itoa(int(of)))
 }
 
 // Stored returns the processes of whose logs a Disk.Dir has copies.
-func Stored(dir string) (all []directory.Process) {
+func Stored(dir string) (all []directory.IncarnationID) {
 	entries, _ := os.ReadDir(dir) // what cannot be read is no copy
 	for _, e := range entries {
 		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
-			all = append(all, directory.Process(n))
+			all = append(all, directory.IncarnationID(n))
 		}
 	}
 	return all
@@ -127,7 +127,7 @@ func promotedAt(path string) (position uint64, promoted bool) {
 
 // Handed returns shards from the copy of a process in a Disk.Dir, which that has handed over to an earlier process of this node. These are
 // their epochs since.
-func Handed(dir string, by directory.Process, epochs map[int]uint64) (map[int]replay.Shard, error) {
+func Handed(dir string, by directory.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
 	if !slices.Contains(Stored(dir), by) {
 		return nil, nil
 	}

@@ -104,7 +104,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 	for tried, began := 0, time.Now(); ; tried++ {
 		d := o.p.o.Where.Load()
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
-		if len(lent) == 0 || m == nil || m.Process != o.at.Process || m.State != directory.Up {
+		if len(lent) == 0 || m == nil || m.IncarnationID != o.at.IncarnationID || m.State != directory.Up {
 			return nil
 		}
 		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {

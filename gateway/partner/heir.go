@@ -27,7 +27,7 @@ var errApart = errors.New("its copy of a node that this one takes over from cann
 type promoter struct{ *Partners }
 
 // Take ends the copy of a process's log, and returns what it has come to. It is nil if there is none.
-func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
+func (p *Partners) Take(of directory.IncarnationID) (all *replay.State, err error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
 	d, h := p.o.Where.Load(), promoter{p}
@@ -39,9 +39,9 @@ func (p *Partners) Take(of directory.Process) (all *replay.State, err error) {
 }
 
 // load is Take for a copy that an earlier process of this node has left on the disk.
-func (h promoter) load(d *directory.Directory, of directory.Process) (*replay.State, error) {
+func (h promoter) load(d *directory.Directory, of directory.IncarnationID) (*replay.State, error) {
 	epochs := takeover.Shards(d, of, 0)
-	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Process == of })
+	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of })
 	if len(epochs) == 0 || at < 0 || !slices.Contains(Stored(h.o.Disk.Dir), of) {
 		return nil, nil
 	}
@@ -62,7 +62,7 @@ func (h promoter) note(err error) {
 }
 
 // copy is takeover.Copies.
-func (h promoter) replicaOf(of directory.Process) takeover.Replica {
+func (h promoter) replicaOf(of directory.IncarnationID) takeover.Replica {
 	if c := h.copyOf(of); c != nil {
 		return estate{c}
 	}
@@ -76,7 +76,7 @@ func (h promoter) holders() takeover.Links {
 	all := takeover.Links{}
 	for at, one := range h.theirs {
 		if l := one.link.Load(); l != nil {
-			all[at.Process] = holder{h.Partners, l}
+			all[at.IncarnationID] = holder{h.Partners, l}
 		}
 	}
 	return all
@@ -85,7 +85,7 @@ func (h promoter) holders() takeover.Links {
 // answer is a holder's part. c is its copy of the heir, whose goroutine calls it.
 func (h promoter) answer(c *localReplica, kind byte, question []byte) []byte {
 	var s takeover.Share
-	if json.Unmarshal(question, &s) != nil || s.Of == c.of.Process {
+	if json.Unmarshal(question, &s) != nil || s.Of == c.of.IncarnationID {
 		return nil
 	}
 	answer, ok := takeover.Answer(c.standby, h.replicaOf(s.Of), &s, kind == frameInherit)
@@ -131,7 +131,7 @@ func (e estate) With(f func(takeover.Log)) { e.c.with(func() { f(e) }) }
 func (e estate) End() (*replay.State, error) {
 	c, h := e.c, promoter{e.c.p}
 	h.mu.Lock()
-	delete(h.ours, c.of.Process)
+	delete(h.ours, c.of.IncarnationID)
 	h.mu.Unlock()
 	if !c.stop() {
 		return nil, errClosed

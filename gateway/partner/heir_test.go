@@ -19,12 +19,12 @@ type trio struct {
 }
 
 // connect gives the log of a process to a node.
-func connect(t *testing.T, of directory.Process, log *changelog.Log, to *Partners) *link {
+func connect(t *testing.T, of directory.IncarnationID, log *changelog.Log, to *Partners) *link {
 	here, there := net.Pipe()
 	l := newLink(here)
 	go l.writer()
 	t.Cleanup(func() { l.fail(errClosed) })
-	to.Accept(&directory.Member{Number: directory.Number(of), Process: of}, there)
+	to.Accept(&directory.Member{Number: directory.Number(of), IncarnationID: of}, there)
 	if err := read(to.links(), here, l); err != nil {
 		t.Fatal(err)
 	}
@@ -58,15 +58,15 @@ func newTrio(t *testing.T, behind int) *trio {
 	r.link = connect(t, 2, changelog.New(), r.holder)
 	one := &remoteReplica{}
 	one.link.Store(r.link)
-	r.heir.theirs[directory.Replica{Member: 3, Process: 3}] = one
+	r.heir.theirs[directory.Replica{Member: 3, IncarnationID: 3}] = one
 	return r
 }
 
 // assign makes a member the owner of all shards, and the node whose directory that is.
-func (r *trio) assign(owner directory.Number, epoch uint64, promoted directory.Process) {
+func (r *trio) assign(owner directory.Number, epoch uint64, promoted directory.IncarnationID) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: owner, Log: promoted}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: owner, Log: promoted}}
 	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, PromotedFrom: promoted, Bare: true}
 	a.Holders[0] = 3
 	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
@@ -111,13 +111,13 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	}
 	connect(t, 2, changelog.New(), r.partner)
 	d := *r.where.Load()
-	d.Epoch, d.Self, d.LastProcess = d.Epoch+1, 3, 4
-	d.Members = []directory.Member{{Number: 1, Process: 4}, {Number: 2, Process: 2}, {Number: 3, Process: 3}}
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: 2, As: 1, Log: 1}}
+	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
+	d.Members = []directory.Member{{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 2, As: 1, Log: 1}}
 	r.partner.mu.Lock()
 	r.partner.prune(&d)
 	r.partner.mu.Unlock()
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{Process: 1, Member: 3, As: 1, Log: 2}, {Process: 2, Member: 3, As: 2, Log: 2}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 3, As: 1, Log: 2}, {IncarnationID: 2, Member: 3, As: 2, Log: 2}}
 	r.where.Advance(&d)
 	all, err := r.partner.Take(2)
 	if id.Of = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {

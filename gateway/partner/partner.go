@@ -173,7 +173,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	o.p.mu.Lock()
 	was, back := o.p.restarting[o.at.Member]
 	o.p.mu.Unlock()
-	if back = back && was != o.at.Process; back {
+	if back = back && was != o.at.IncarnationID; back {
 		l.Add([]byte{frameRecall})
 	}
 	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, len(lentBy(d, o.at.Member)) > 0)

@@ -46,7 +46,7 @@ type pair struct {
 func (p *pair) AddReplica(_ context.Context, at directory.Replica, has []directory.Kept) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at != (directory.Replica{Member: 2, Process: 2}) || len(has) != shards {
+	if at != (directory.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
 		p.t.Errorf("the catalog is told that %v has %v", at, has)
 	}
 	p.counts = true
@@ -96,8 +96,8 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
 	d := &directory.Directory{
-		Slots: directory.Even(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastProcess: 2,
-		Members: []directory.Member{{Number: 1, Process: 1}, {Number: 2, Process: 2}}, Assignments: make([]directory.Assignment, shards),
+		Slots: directory.Even(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
+		Members: []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}, Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
 		d.Assignments[i] = directory.Assignment{Primary: 1, Epoch: 1}
@@ -296,7 +296,7 @@ func TestLargeValue(t *testing.T) {
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	l := p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load()
+	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	const tries = 50 // this goroutine may not run often enough while one value travels
 	for try, ticks := 0, 0; ticks <= maxSilence; try++ {
 		if try == tries {
@@ -346,7 +346,7 @@ func TestLinksGoOn(t *testing.T) {
 			p.work(300)
 			p.owner.Tick()
 			before := p.owner.Stats()
-			p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load().fail(net.ErrClosed)
+			p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
 			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
 			if now := p.owner.Stats(); now.FullSyncs != shards || now.Lapsed != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)

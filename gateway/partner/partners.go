@@ -72,13 +72,13 @@ type Partners struct {
 	swap sync.Mutex
 
 	mu     sync.Mutex
-	theirs map[directory.Replica]*remoteReplica // who get this node's log
-	ours   map[directory.Process]*localReplica  // of others' logs
-	parted map[int]parted                       // shards that this node has handed over
+	theirs map[directory.Replica]*remoteReplica      // who get this node's log
+	ours   map[directory.IncarnationID]*localReplica // of others' logs
+	parted map[int]parted                            // shards that this node has handed over
 	// partedBytes is what updateAccounts has charged for parted.
 	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
-	restarting map[directory.Number]directory.Process
+	restarting map[directory.Number]directory.IncarnationID
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
 	followed *directory.Directory
 }
@@ -100,8 +100,8 @@ func (t *tally) Stats() session.ReplicationStats {
 // New returns Partners that have no links yet.
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
-	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.Process]*localReplica{}, parted: map[int]parted{}}
-	p.restarting = map[directory.Number]directory.Process{}
+	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.IncarnationID]*localReplica{}, parted: map[int]parted{}}
+	p.restarting = map[directory.Number]directory.IncarnationID{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
 		return o.Links()
@@ -168,14 +168,14 @@ func (p *Partners) choose(d *directory.Directory) {
 		return
 	}
 	wanted, ready := wantedBy(d, p.theirs), true
-	maps.DeleteFunc(p.restarting, func(n directory.Number, was directory.Process) bool {
+	maps.DeleteFunc(p.restarting, func(n directory.Number, was directory.IncarnationID) bool {
 		m := d.Member(n)
-		return m == nil || !m.Restarting && m.Process == was || !wanted[directory.Replica{Member: n, Process: m.Process}]
+		return m == nil || !m.Restarting && m.IncarnationID == was || !wanted[directory.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
 	for at, stays := range wanted { // the order has no effect
 		m, one := d.Member(at.Member), p.theirs[at]
 		if m.Restarting {
-			p.restarting[at.Member] = at.Process
+			p.restarting[at.Member] = at.IncarnationID
 		}
 		if one == nil && m.State != directory.Down {
 			one = p.begin(*m, at, !stays)
@@ -186,7 +186,7 @@ func (p *Partners) choose(d *directory.Directory) {
 	for at, one := range p.theirs {
 		m := d.Member(at.Member)
 		stays, known := wanted[at]
-		over := m == nil || m.Process != at.Process || m.State == directory.Down || one.guest && (stays || !known)
+		over := m == nil || m.IncarnationID != at.IncarnationID || m.State == directory.Down || one.guest && (stays || !known)
 		if over || !known && placement.Dispensable(d, m, ready) {
 			one.cancel()
 		}
@@ -202,7 +202,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplic
 	}
 	for _, a := range d.Assignments {
 		if preferred := d.Member(a.PreferredPrimary); a.Primary == d.Self && preferred != nil && preferred.State == directory.Up {
-			wanted[directory.Replica{Member: preferred.Number, Process: preferred.Process}] = false
+			wanted[directory.Replica{Member: preferred.Number, IncarnationID: preferred.IncarnationID}] = false
 		}
 	}
 	missing := d.ReplicationFactor - 1
@@ -211,7 +211,7 @@ func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplic
 			break
 		}
 		m := d.Member(n)
-		at := directory.Replica{Member: n, Process: m.Process}
+		at := directory.Replica{Member: n, IncarnationID: m.IncarnationID}
 		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Restarting {
 			missing--
 		}
@@ -281,7 +281,7 @@ func (p *Partners) prune(d *directory.Directory) {
 		m := d.Member(c.of.Member)
 		switch {
 		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
-		case m != nil && m.Process == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
+		case m != nil && m.IncarnationID == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
 		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
 		default:
 			delete(p.ours, process)
@@ -327,13 +327,13 @@ func (p *Partners) Collect(budget time.Duration) {
 func (p *Partners) take(c *localReplica) bool {
 	p.swap.Lock()
 	defer p.swap.Unlock()
-	if before := p.copyOf(c.of.Process); before != nil {
+	if before := p.copyOf(c.of.IncarnationID); before != nil {
 		c.goOn(before)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ours != nil {
-		p.ours[c.of.Process] = c
+		p.ours[c.of.IncarnationID] = c
 	}
 	return p.ours != nil
 }
@@ -341,7 +341,7 @@ func (p *Partners) take(c *localReplica) bool {
 // Accept takes the log of another member's process from a link. It goes on with an earlier copy, if there is one: the process opens
 // another link only when the catalog does not count that any more.
 func (p *Partners) Accept(from *directory.Member, sock net.Conn) {
-	c := newLocalReplica(directory.Replica{Member: from.Number, Process: from.Process}, sock, p)
+	c := newLocalReplica(directory.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, p)
 	if !p.take(c) {
 		c.drop()
 		sock.Close()
@@ -359,7 +359,7 @@ func (p *Partners) Accept(from *directory.Member, sock net.Conn) {
 }
 
 // Hand returns the copies of shards that a process has handed over to this one, which goes on to give it its log.
-func (p *Partners) Hand(process directory.Process, shards []int) (map[int]replay.Shard, error) {
+func (p *Partners) Hand(process directory.IncarnationID, shards []int) (map[int]replay.Shard, error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
 	c := p.copyOf(process)
@@ -382,7 +382,7 @@ func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false
 	}
-	c := p.copyOf(primary.Process)
+	c := p.copyOf(primary.IncarnationID)
 	if c == nil || !c.mu.TryLock() {
 		return false
 	}
@@ -398,7 +398,7 @@ func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 }
 
 // copyOf returns the copy of a process's log, nil if there is none.
-func (p *Partners) copyOf(process directory.Process) *localReplica {
+func (p *Partners) copyOf(process directory.IncarnationID) *localReplica {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.ours[process]

@@ -39,7 +39,7 @@ func (c *localReplica) accounts() replay.Accounts {
 		return replay.Accounts{}
 	}
 	m := d.Member(c.of.Member)
-	if m == nil || m.Process != c.of.Process || !mutual(d, m.Number) || c.end.Load() != nil && !whole(d, c) {
+	if m == nil || m.IncarnationID != c.of.IncarnationID || !mutual(d, m.Number) || c.end.Load() != nil && !whole(d, c) {
 		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
 	}
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}

@@ -58,7 +58,7 @@ func TestLinkThatEndsForSilence(t *testing.T) {
 	p := newPair(t, 0)
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load().fail(errSilent)
+	p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errSilent)
 	p.until("it is in sync by another link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
@@ -75,7 +75,7 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 	d.Assignments[0].Bare = true
 	p.where.Advance(&d)
 	p.owner.Follow(&d)
-	l := p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load()
+	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	p.until("it is asked", func() bool {
 		idle := l.asking.TryLock()
 		if idle {
@@ -97,7 +97,7 @@ func TestLinkWaitsForTheDirectory(t *testing.T) {
 	p.where.Advance(&d)
 	p.owner.Follow(&d)
 	p.until("there is a link", func() bool { return p.partner.copyOf(1) != nil })
-	if time.Sleep(5 * lookAgain); p.owner.theirs[directory.Replica{Member: 2, Process: 2}].link.Load() != nil {
+	if time.Sleep(5 * lookAgain); p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
 		t.Fatal("the link has begun")
 	}
 	p.partner.tidy(&d)

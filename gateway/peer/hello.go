@@ -30,13 +30,13 @@ type hello struct {
 	least       uint64 // the oldest version of the streams that it speaks
 	// process is the incarnation of to that is meant: the next one knows nothing of what this
 	// one has promised, and must not be asked for it.
-	process uint64
+	toIncarnation uint64
 }
 
 func (h *hello) append(dst []byte, k kind) []byte {
 	dst, start := begin(dst, k, protocol)
 	dst = appendText(appendText(dst, h.clusterID), h.id)
-	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.least, h.process} {
+	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.least, h.toIncarnation} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	finish(dst, start)
@@ -59,7 +59,7 @@ func parseHello(f *frame) (*hello, error) {
 	for i := range v {
 		v[i], b, ok = takeUint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.least, h.process = directory.Number(v[0]), v[1], directory.Number(v[2]), v[3], v[4]
+	h.number, h.incarnation, h.to, h.least, h.toIncarnation = directory.Number(v[0]), v[1], directory.Number(v[2]), v[3], v[4]
 	if !ok || v[0] > directory.MaxMembers || v[2] > directory.MaxMembers {
 		return nil, errFrame
 	}
@@ -105,7 +105,7 @@ func (n *Net) admit(h *hello) error {
 		return errors.New("it says that it is this node")
 	case h.to != d.Self:
 		return fmt.Errorf("it means node number %d, this one has the number %d", h.to, d.Self)
-	case h.process != me.Incarnation:
+	case h.toIncarnation != me.Incarnation:
 		return errors.New("it means another process of this node")
 	case m == nil || m.Number != h.number:
 		return fmt.Errorf("the node %s is no member that this node knows of yet", h.id)

@@ -52,7 +52,7 @@ func TestHelloIsRefused(t *testing.T) {
 		"this node itself":           {func(h *hello) { h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation }, "it says that it is this node"},
 		"an earlier process":         {func(h *hello) { h.incarnation-- }, "another process"},
 		"meant for another":          {func(h *hello) { h.to = 2 }, "this one has the number 1"},
-		"meant for the last process": {func(h *hello) { h.process-- }, "another process of this node"},
+		"meant for the last process": {func(h *hello) { h.toIncarnation-- }, "another process of this node"},
 		"much newer":                 {func(h *hello) { h.least = protocol + 1 }, "too far apart"},
 	} {
 		before := n.net.Refused()

@@ -62,7 +62,7 @@ func plan(n int) *directory.Directory {
 	}
 	for i := range n {
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i + 1), Process: directory.Process(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
+			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
 			Host: "127.0.0.1", Incarnation: uint64(100 + i),
 		})
 	}

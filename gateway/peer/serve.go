@@ -17,12 +17,12 @@ type serving struct {
 	loop *Loop
 	conn *netloop.Conn
 
-	from    directory.Number // 0 before its hello
-	patient *time.Timer      // until then
-	process uint64           // its incarnation
-	lanes   *lanes
-	barrier barrier
-	rides   rides
+	from        directory.Number // 0 before its hello
+	patient     *time.Timer      // until then
+	incarnation uint64           // its incarnation
+	lanes       *lanes
+	barrier     barrier
+	rides       rides
 
 	request    wire.Request
 	prefetched prefetched
@@ -44,7 +44,7 @@ func (s *serving) peerRestarted() bool {
 		return false
 	}
 	m := s.net.env.Where.Load().Member(s.from)
-	return m != nil && m.Incarnation != s.process
+	return m != nil && m.Incarnation != s.incarnation
 }
 
 // openServing is the netloop.Opener for connections that have authenticated.
@@ -160,7 +160,7 @@ func (s *serving) hello(f *frame) error {
 	s.conn.W.Buf = welcome(s.conn.W.Buf, err)
 	if err == nil {
 		s.from, s.lanes, s.barrier = h.number, s.net.lanesOf(h), newBarrier(len(s.net.env.Shards))
-		s.process = h.incarnation
+		s.incarnation = h.incarnation
 		s.patient.Stop()
 	}
 	return err

@@ -356,7 +356,7 @@ func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []dir
 // to its lender only.
 func needsFullSync(d *directory.Directory, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
-		return a.Primary == m.Number && !a.In(replica.Process) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
+		return a.Primary == m.Number && !a.In(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
 }

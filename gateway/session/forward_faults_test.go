@@ -168,7 +168,7 @@ func TestCopyTakesOver(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tr := newTroupe(t, 3, portable)
 		tr.change(func(d *directory.Directory) {
-			d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, Process: 3}
+			d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, IncarnationID: 3}
 		})
 		for i := range tr.nodes {
 			tr.follow(i)
@@ -191,7 +191,7 @@ func TestCopyTakesOver(t *testing.T) {
 		tr.follow(2)
 		time.Sleep(20 * time.Millisecond)
 		tr.change(func(d *directory.Directory) {
-			d.Members[1].InSync, d.Members[1].Process = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
+			d.Members[1].InSync, d.Members[1].IncarnationID = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 			for i := range d.Assignments {
 				if p := &d.Assignments[i]; p.Primary == 2 {
 					p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true

@@ -64,7 +64,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 		t.Cleanup(func() { tr.stop(i) })
 		tr.nodes = append(tr.nodes, g)
 		tr.dir.Members = append(tr.dir.Members, directory.Member{
-			Number: directory.Number(i + 1), Process: directory.Process(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, StreamPort: port, Incarnation: uint64(i + 1),
 		})
 	}

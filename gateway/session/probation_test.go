@@ -13,7 +13,7 @@ import (
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tr := newTroupe(t, 3, false)
 	tr.change(func(d *directory.Directory) {
-		d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, Process: 3}
+		d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, IncarnationID: 3}
 	})
 	for i := range tr.nodes {
 		tr.follow(i)
@@ -45,7 +45,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	})
 	<-stopped
 	tr.change(func(d *directory.Directory) {
-		d.Members[1].State, d.Members[1].InSync, d.Members[1].Process = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
+		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {
 				p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true

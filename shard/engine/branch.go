@@ -40,15 +40,15 @@ type scratch struct {
 // changed, until it commits or aborts.
 type branch struct {
 	saga    SagaID
-	attempt uint64            // 0: it was made by a lock handed over, and has no task yet
-	of      directory.Process // see changelog.Saga
-	waits   *Task             // that waits for locks, nil: none does
-	since   int64             // when its first task ran: no key ends for it later
-	offer   *Answer           // of a lock handed to a waiter of another node, until it has a task
-	doubt   bool              // see beginDoubt
-	reads   bool              // all of its tasks only read
-	told    int64             // when the coordinator was last told that it waits, or of the offer
-	next    *branch           // among the spare ones
+	attempt uint64                  // 0: it was made by a lock handed over, and has no task yet
+	of      directory.IncarnationID // see changelog.Saga
+	waits   *Task                   // that waits for locks, nil: none does
+	since   int64                   // when its first task ran: no key ends for it later
+	offer   *Answer                 // of a lock handed to a waiter of another node, until it has a task
+	doubt   bool                    // see beginDoubt
+	reads   bool                    // all of its tasks only read
+	told    int64                   // when the coordinator was last told that it waits, or of the offer
+	next    *branch                 // among the spare ones
 	logged  changelog.Branch
 	journal keyspace.Journal
 

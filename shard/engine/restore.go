@@ -12,7 +12,7 @@ import (
 type Prepared struct {
 	Saga    SagaID
 	Attempt uint64
-	Of      directory.Process // see changelog.Saga
+	Of      directory.IncarnationID // see changelog.Saga
 	Locks   []locks.Key
 	// Operations are its changes, see keyspace.Import. The shard's data has none of them.
 	Operations []byte

@@ -39,13 +39,13 @@ type Order struct {
 	Allowance Allowance
 	// Prepare, if not empty, asks the participant to prepare: after the round it must neither commit
 	// nor abort before it knows the decision. It has the processes of all participants.
-	Prepare []directory.Process
+	Prepare []directory.IncarnationID
 
 	Ending
 	// From, of OrderAsk, OrderYes and OrderNo, is the participant that asks or answers.
-	From directory.Process
+	From directory.IncarnationID
 	// To is the process for which the participant has promised, if its node has taken it over; 0: the node's own.
-	To directory.Process
+	To directory.IncarnationID
 }
 
 // Ending tells how an OrderCommit or OrderAbort ends a saga.
@@ -158,7 +158,7 @@ type Answer struct {
 	Kind    AnswerKind
 	Saga    SagaID
 	Attempt uint64
-	From    directory.Process // the participant's
+	From    directory.IncarnationID // the participant's
 
 	// Kept, of AnswerCommitted: the participant remembers the outcome until it is told that the saga has ended everywhere.
 	Kept bool

@@ -50,7 +50,7 @@ func ParseAnswerInto(a *engine.Answer, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()
 	*a = engine.Answer{
-		Ends: a.Ends[:0], Kind: engine.AnswerKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.process(),
+		Ends: a.Ends[:0], Kind: engine.AnswerKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
 	}
 	if kind == committedAndKept {
 		a.Kind, a.Kept = engine.AnswerCommitted, true

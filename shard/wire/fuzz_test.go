@@ -35,7 +35,7 @@ func FuzzParseOrder(f *testing.F) {
 	f.Add([]byte{})
 	for kind := engine.OrderRun; kind <= engine.OrderDecline; kind++ {
 		o := &engine.Order{
-			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2, Prepare: []directory.Process{1, 2}, From: 4, Ending: engine.Ending{Again: true},
+			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2}, From: 4, Ending: engine.Ending{Again: true},
 			Work: []engine.Work{{
 				Shard: 3, Epoch: 4,
 				Locks: []engine.Lock{{Key: locks.Key{Name: "k", DB: 1}, Serve: true}, {Key: locks.Key{All: true}}},

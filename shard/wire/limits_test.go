@@ -221,7 +221,7 @@ func TestRequestsAllocateNothing(t *testing.T) {
 func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 	table := newTable(t)
 	o := &engine.Order{
-		Kind: engine.OrderRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Prepare: []directory.Process{1, 2},
+		Kind: engine.OrderRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("k")}},
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},

@@ -153,7 +153,7 @@ func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
 	*o = engine.Order{Work: o.Work[:0], Prepare: o.Prepare[:0]}
 	kind := in.upTo(toOther | uint64(engine.OrderDecline))
 	if kind >= toOther {
-		o.To = in.process()
+		o.To = in.incarnation()
 	}
 	o.Kind, o.Saga = engine.OrderKind(kind&^toOther), engine.SagaID(in.uint())
 	o.Attempt, o.Era = in.uint(), uint32(in.upTo(1<<32-1))
@@ -167,7 +167,7 @@ func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
 	case engine.OrderAbort:
 		o.Quiet, o.Again = in.byte() != 0, in.byte() != 0
 	case engine.OrderAsk, engine.OrderYes, engine.OrderNo:
-		o.From = in.process()
+		o.From = in.incarnation()
 	}
 	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.OrderDecline) || o.Kind > engine.OrderDecline || (o.To != 0) != (kind >= toOther) {
 		in.fail()
@@ -199,7 +199,7 @@ func (r *Orders) run(in *reader, table *command.Table) {
 	o.Shares, o.Mute = in.byte() != 0, in.byte() != 0
 	o.Prepare = sized(o.Prepare, in.count(1))
 	for i := range o.Prepare {
-		o.Prepare[i] = in.process()
+		o.Prepare[i] = in.incarnation()
 	}
 	r.work(in, table)
 	if o.Proto < 2 || o.Proto > 3 || o.Round == 0 || o.Shares && !reads(o) {
@@ -254,8 +254,8 @@ func sized[T any](list []T, n int) []T {
 
 func (r *reader) db() uint8 { return uint8(r.upTo(keyspace.Databases - 1)) }
 
-func (r *reader) process() directory.Process {
-	return directory.Process(r.upTo(directory.MaxProcess))
+func (r *reader) incarnation() directory.IncarnationID {
+	return directory.IncarnationID(r.upTo(directory.MaxIncarnationID))
 }
 
 func (r *reader) step(s *engine.SagaStep, table *command.Table) {

@@ -125,8 +125,8 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.Order {
 	return o
 }
 
-func drawProcess(t *rapid.T) directory.Process {
-	return directory.Process(rapid.IntRange(0, directory.MaxProcess).Draw(t, "process"))
+func drawProcess(t *rapid.T) directory.IncarnationID {
+	return directory.IncarnationID(rapid.IntRange(0, directory.MaxIncarnationID).Draw(t, "process"))
 }
 
 // drawWork gives an order work on some shards; an order that shares its locks only reads keys.

@@ -33,7 +33,7 @@ type Log interface {
 }
 
 // Copies returns a node's copy of a process's log, nil if it has none.
-type ReplicaLookup func(directory.Process) Replica
+type ReplicaLookup func(directory.IncarnationID) Replica
 
 // Link leads from the heir to a partner.
 type Link interface {
@@ -44,11 +44,11 @@ type Link interface {
 }
 
 // Links are those of a node, by the processes of its partners.
-type Links map[directory.Process]Link
+type Links map[directory.IncarnationID]Link
 
 // Share is a question to a holder, or its answer. Two versions must read it alike.
 type Share struct {
-	Of       directory.Process
+	Of       directory.IncarnationID
 	Epochs   map[int]uint64 // the shards that are taken over, with their new epochs
 	Position uint64         // how far the sender has the log
 	Records  []byte         // the last ones, which the other side lacks
@@ -61,7 +61,7 @@ type holder struct {
 }
 
 // Shards returns the shards that this node takes over from a process, with their epochs: those of a holder, or all, if that is 0.
-func Shards(d *directory.Directory, of, holder directory.Process) map[int]uint64 {
+func Shards(d *directory.Directory, of, holder directory.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PromotedFrom == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
@@ -72,7 +72,7 @@ func Shards(d *directory.Directory, of, holder directory.Process) map[int]uint64
 }
 
 // holders returns the holders of what this node takes over from a process.
-func (links Links) holders(d *directory.Directory, of directory.Process) (all []*holder) {
+func (links Links) holders(d *directory.Directory, of directory.IncarnationID) (all []*holder) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
 		if epochs := Shards(d, of, at); len(epochs) > 0 {
 			all = append(all, &holder{links[at], Share{Of: of, Epochs: epochs}})
@@ -82,14 +82,14 @@ func (links Links) holders(d *directory.Directory, of directory.Process) (all []
 }
 
 // EndHolders ends the links to the holders of what this node takes over from a process.
-func (links Links) EndHolders(d *directory.Directory, of directory.Process) {
+func (links Links) EndHolders(d *directory.Directory, of directory.IncarnationID) {
 	for _, h := range links.holders(d, of) {
 		h.End()
 	}
 }
 
 // Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
-func Take(d *directory.Directory, of directory.Process, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
+func Take(d *directory.Directory, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
 	all, err := gather(d, of, c, copies, links)
 	if all != nil {
 		all.Outcomes = append(recall(d, of, copies), all.Outcomes...)
@@ -98,7 +98,7 @@ func Take(d *directory.Directory, of directory.Process, c Replica, copies Replic
 }
 
 // gather is Take for the shards, and the sagas of the logs that these come from.
-func gather(d *directory.Directory, of directory.Process, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
+func gather(d *directory.Directory, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
 	missing := lacks(d, c, Shards(d, of, 0))
 	if len(missing) == 0 {
 		share(c, links.holders(d, of))
@@ -106,14 +106,14 @@ func gather(d *directory.Directory, of directory.Process, c Replica, copies Repl
 	}
 	links.EndHolders(d, of)
 	for _, f := range slices.Backward(d.PreviousIncarnations) { // it has died before it shared what it took over itself
-		before := copies(f.Process)
-		if f.Log != of || f.Process == of || before == nil {
+		before := copies(f.IncarnationID)
+		if f.Log != of || f.IncarnationID == of || before == nil {
 			continue
 		}
 		found, rest := missing, lacks(d, before, missing)
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
 		if missing = rest; len(found) > 0 {
-			c.With(func(l Log) { err = errors.Join(err, inherit(l.Standby(), before, f.Process, found)) })
+			c.With(func(l Log) { err = errors.Join(err, inherit(l.Standby(), before, f.IncarnationID, found)) })
 		}
 	}
 	all, failed := c.End()
@@ -122,15 +122,15 @@ func gather(d *directory.Directory, of directory.Process, c Replica, copies Repl
 
 // recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
 // without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
-func recall(d *directory.Directory, of directory.Process, copies ReplicaLookup) (committed []replay.Outcome) {
+func recall(d *directory.Directory, of directory.IncarnationID, copies ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
-		before := copies(f.Process)
-		if f.Log != of || f.Process == of || f.As != f.Process || before == nil {
+		before := copies(f.IncarnationID)
+		if f.Log != of || f.IncarnationID == of || f.As != f.IncarnationID || before == nil {
 			continue
 		}
 		before.With(func(l Log) {
 			for _, o := range l.Standby().Outcomes() {
-				if o.Of = cmp.Or(o.Of, uint64(f.Process)); o.Committed {
+				if o.Of = cmp.Or(o.Of, uint64(f.IncarnationID)); o.Committed {
 					committed = append(committed, o)
 				}
 			}
@@ -193,7 +193,7 @@ func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (answe
 }
 
 // inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
-func inherit(into *standby.Standby, dead Replica, of directory.Process, epochs map[int]uint64) error {
+func inherit(into *standby.Standby, dead Replica, of directory.IncarnationID, epochs map[int]uint64) error {
 	all, err := dead.End()
 	if err == nil {
 		into.ApplyPromotion(all, uint64(of), epochs)
@@ -219,15 +219,15 @@ func extend(l Log, s *Share) {
 }
 
 // Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
-func Needed(d *directory.Directory, of directory.Process) bool {
-	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().Process) }
+func Needed(d *directory.Directory, of directory.IncarnationID) bool {
+	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().IncarnationID) }
 	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Log == of && f.Member == d.Self }) ||
 		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
 }
 
 // Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
-func Recalled(d *directory.Directory, of directory.Process) bool {
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Process == of && f.As == of }) &&
+func Recalled(d *directory.Directory, of directory.IncarnationID) bool {
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of && f.As == of }) &&
 		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.HandedOver() })
 }
