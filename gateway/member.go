@@ -232,7 +232,7 @@ func (m *member) run() {
 	g.Server.Cluster = m
 	defer m.compare()
 	m.Run(cluster.Hooks{
-		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, Mark: g.storage.power.marks.Answer,
+		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Answer,
 		Stall:     g.Server.Stall,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {

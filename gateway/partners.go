@@ -75,7 +75,7 @@ func (m *member) ReplicationStats() session.ReplicationStats {
 	for _, f := range m.g.storage.replication.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
 	}
-	st.Marked = len(cluster.Marks{Of: m.Cluster}.Last().Positions) > 0
+	st.HasRecoveryPoint = len(cluster.RecoveryPoints{Of: m.Cluster}.Last().Positions) > 0
 	return st
 }
 

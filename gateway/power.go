@@ -53,7 +53,7 @@ func (p *power) begin(s *storage) {
 
 // join is called when the node is a member, and returns how it keeps its copies.
 func (p *power) join(g *Gateway) partner.Disk {
-	p.g, p.marks.Disk, p.marks.Catalog = g, p, cluster.Marks{Of: g.member.Cluster}
+	p.g, p.marks.Disk, p.marks.Catalog = g, p, cluster.RecoveryPoints{Of: g.member.Cluster}
 	if p.flusher.Flush = p.flush; p.s == nil {
 		return partner.Disk{}
 	}
@@ -137,7 +137,7 @@ func (p *power) secured(layout uint64) bool {
 }
 
 // Marked implements marks.Disk.
-func (p *power) Marked() bool { return p.s != nil && p.policy() == persist.EverySecond }
+func (p *power) RecoveryPointsEnabled() bool { return p.s != nil && p.policy() == persist.EverySecond }
 
 // Ready implements marks.Disk.
 func (p *power) Ready(process directory.IncarnationID, layout uint64) bool {
@@ -145,7 +145,7 @@ func (p *power) Ready(process directory.IncarnationID, layout uint64) bool {
 }
 
 // Keep implements marks.Disk.
-func (p *power) Keep(ctx context.Context, m *catalog.Mark) (copies bool, err error) {
+func (p *power) Keep(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
 	p.s.logger.Debug("the log is made durable", "position", m.Of(p.g.Node.Env.Incarnation()).Position)
 	if err := p.s.sync(); err != nil {
 		return false, err
@@ -155,7 +155,7 @@ func (p *power) Keep(ctx context.Context, m *catalog.Mark) (copies bool, err err
 
 // flush is marks.Flusher.Flush.
 func (p *power) flush() marks.Durable {
-	is, err := marks.Flush(p.g.storage.ctx, cluster.Marks{Of: p.g.member.Cluster}, p.g.Node.Env.Where.Load())
+	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Of: p.g.member.Cluster}, p.g.Node.Env.Where.Load())
 	if err != nil {
 		p.g.log.Debug("changes cannot be made durable yet", "error", err)
 	}
@@ -203,7 +203,7 @@ func (s *storage) Handed(by directory.IncarnationID, epochs map[int]uint64) erro
 }
 
 // Rewind implements cluster.Disk. It reads all data again.
-func (s *storage) Rewind(position uint64) error {
+func (s *storage) Truncate(position uint64) error {
 	s.mu.Lock()
 	store, end := s.store, s.log.Last()
 	if s.power.rewound = position; end <= position {
@@ -216,7 +216,7 @@ func (s *storage) Rewind(position uint64) error {
 	if err := store.Close(); err != nil {
 		return err
 	}
-	if err := persist.Rewind(s.lock, position, end); err != nil {
+	if err := persist.Truncate(s.lock, position, end); err != nil {
 		return err
 	}
 	return s.read()

@@ -121,7 +121,7 @@ type Standing struct {
 	// StoredAt is the member whose disk has all of the log of this one's process, though the process that got it has ended; 0: none.
 	StoredAt Number
 	// Rewind is the position at which the log of its process is to be cut off, as the cluster has lost its power; 0: nowhere.
-	Rewind uint64
+	TruncateAt uint64
 }
 
 // Abilities are what a member's process can do.
@@ -250,7 +250,7 @@ type PreviousIncarnation struct {
 	// Log is the process whose log the member has its promises from, as it has taken that over; 0: from its own disk.
 	Log IncarnationID
 	// Rewind is as in Standing.
-	Rewind uint64
+	TruncateAt uint64
 }
 
 // Member returns the member with this number, nil if there is none.

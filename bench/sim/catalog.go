@@ -136,7 +136,7 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 	case e.GetCopyDrop() != nil:
 		s.Removed++
 	case e.GetRewind() != nil:
-		s.Rewinds++
+		s.Truncations++
 	case e.GetRest().GetOver():
 		s.Unawaited++
 	case e.GetJoin() != nil:
@@ -252,7 +252,7 @@ func (c *agreement) join(p *process) {
 		c.propose(c.leader.p, first, nil)
 	default:
 		c.propose(p, e, func(r catalog.Result) {
-			if r.Refused == catalog.RewindFirst {
+			if r.Refused == catalog.TruncationRequired {
 				p.truncateLog(r.Move)
 			}
 		})

@@ -17,18 +17,18 @@ import (
 // storage is a process's log on the disk of its node. What it has not written when it crashes is lost, and so
 // must be all that depends on it: nothing of that leaves the process before, see gate.
 type storage struct {
-	p             *process
-	store         *persist.Store            // nil: the node has no disk
-	log           *changelog.Log            // nil: likewise
-	written       uint64                    // position in the log
-	writes        bool                      // it will write what there is
-	changed       map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
-	promised      map[changelog.Saga]uint64 // where the log says that they are prepared
-	recoveredTxns *coordinator.RecoveredTxns
-	kept          map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
-	waiting       []output
-	marks         *marks.Node // nil: there are no blackouts
-	drive         *drive      // nil: nothing is synced but for marks, and the disk never fails
+	p              *process
+	store          *persist.Store            // nil: the node has no disk
+	log            *changelog.Log            // nil: likewise
+	written        uint64                    // position in the log
+	writes         bool                      // it will write what there is
+	changed        map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
+	promised       map[changelog.Saga]uint64 // where the log says that they are prepared
+	recoveredTxns  *coordinator.RecoveredTxns
+	kept           map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
+	waiting        []output
+	recoveryPoints *marks.Node // nil: there are no blackouts
+	drive          *drive      // nil: nothing is synced but for marks, and the disk never fails
 	replicationState
 }
 
@@ -56,7 +56,7 @@ func (s *storage) open(p *process) {
 	s.promised = map[changelog.Saga]uint64{}
 	p.env.Log, s.written = log, s.log.Last()
 	if s.replicas = map[*process]*replica{}; p.w.ledger != nil {
-		s.marks = p.newRecoveryNode()
+		s.recoveryPoints = p.newRecoveryNode()
 	}
 	s.drive.start()
 	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {

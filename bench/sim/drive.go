@@ -72,7 +72,7 @@ func newDrive(p *process, o *persist.Options) *drive {
 	o.FS, o.Driver, o.Policy, o.Segment = d.files, d, d.faults.Policy, segmentBytes
 	o.Outcomes = func() []changelog.Saga { return p.sagas.Outcomes() }
 	if p.w.ledger != nil {
-		o.Outlast = func(ctx context.Context) error { return p.marks.Outlast(ctx) }
+		o.Outlast = func(ctx context.Context) error { return p.recoveryPoints.Outlast(ctx) }
 	}
 	if names, _ := p.node.disk.List(); slices.ContainsFunc(names, isCheckpoint) {
 		p.w.Stats.Resumed++
@@ -86,8 +86,8 @@ func (d *drive) start() {
 		return
 	}
 	p := d.p
-	if p.marks != nil {
-		p.marks.Catalog, p.marks.Poll = d, d.poll
+	if p.recoveryPoints != nil {
+		p.recoveryPoints.Catalog, p.recoveryPoints.Poll = d, d.poll
 	}
 	if p.w.o.Replicated {
 		p.node.truth = nil

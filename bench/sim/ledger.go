@@ -18,11 +18,11 @@ const books = 6
 
 // ledger has what was done in a world with blackouts.
 type ledger struct {
-	w         *World
-	entries   []*entry
-	of        map[*op]*entry
-	marks     map[uint64]madeMark // by their rounds
-	blackouts []span
+	w              *World
+	entries        []*entry
+	of             map[*op]*entry
+	recoveryPoints map[uint64]recoveryPointRecord // by their rounds
+	blackouts      []span
 }
 
 // entry is a call that appends a value to lists.
@@ -34,7 +34,7 @@ type entry struct {
 	found    int   // how often the value is there in the end
 }
 
-type madeMark struct {
+type recoveryPointRecord struct {
 	positions []catalog.Position
 	began     int64
 }
@@ -43,7 +43,7 @@ type madeMark struct {
 type span struct{ marked, at int64 }
 
 func newLedger(w *World) *ledger {
-	return &ledger{w: w, of: map[*op]*entry{}, marks: map[uint64]madeMark{}}
+	return &ledger{w: w, of: map[*op]*entry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
 }
 
 // next returns a client's next call: a command, a transaction or a script.
@@ -64,9 +64,9 @@ func (l *ledger) next(c *client) *op {
 }
 
 // blackout notes one, after which the cluster goes back to this mark.
-func (l *ledger) blackout(to catalog.Mark) {
+func (l *ledger) blackout(to catalog.RecoveryPoint) {
 	s := span{at: l.w.now}
-	for m := range maps.Values(l.marks) { // of marks with the same positions the last
+	for m := range maps.Values(l.recoveryPoints) { // of marks with the same positions the last
 		if slices.Equal(m.positions, to.Positions) {
 			s.marked = max(s.marked, m.began)
 		}

@@ -16,8 +16,8 @@ import (
 // order, and go back to the last mark.
 
 const (
-	markEvery = 500
-	markHold  = 100 * time.Millisecond
+	recoveryPointInterval = 500
+	recoveryPointHold     = 100 * time.Millisecond
 )
 
 // marked is a process as its marks.Node knows it.
@@ -33,7 +33,7 @@ func (p *process) newRecoveryNode() *marks.Node {
 }
 
 // Marked implements marks.Disk.
-func (marked) Marked() bool { return true }
+func (marked) RecoveryPointsEnabled() bool { return true }
 
 // Ready implements marks.Disk.
 func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
@@ -42,7 +42,7 @@ func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
 }
 
 // Keep implements marks.Disk.
-func (m marked) Keep(context.Context, *catalog.Mark) (bool, error) {
+func (m marked) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) {
 	m.p.log.Pass()
 	return false, m.p.store.Sync()
 }
@@ -57,11 +57,11 @@ type marking struct {
 }
 
 // mark begins an attempt, if there is a leader.
-func (c *agreement) mark() {
+func (c *agreement) startRecoveryPoint() {
 	w, d := c.w, &c.w.arbiter.d
-	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: markHold}}
+	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
-	m.request.Mark = catalog.Mark{Number: c.state.LastRecoveryPoint().Number, Layout: d.Layout()}
+	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, Layout: d.Layout()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
 		m.ask(marks.StepLook)
 	}
@@ -76,7 +76,7 @@ func (m *marking) ask(step int) {
 			return
 		}
 		remote(m.by, p, p.drive.job(func() {
-			a, err := p.marks.Answer(context.Background(), r)
+			a, err := p.recoveryPoints.Answer(context.Background(), r)
 			if p.release(); err != nil {
 				return
 			}
@@ -93,7 +93,7 @@ func (m *marking) ask(step int) {
 // remote runs f in another process, once or never.
 func remote(from, to *process, f func()) {
 	w := from.w
-	ms := w.rng.Int64N(markHold.Milliseconds() / 2) // so that much happens between the steps of two nodes
+	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2) // so that much happens between the steps of two nodes
 	if w.chance(w.o.Faults.Slow) {
 		ms = w.rng.Int64N(slowMost)
 	}
@@ -108,8 +108,8 @@ func (m *marking) answered(step int, positions []catalog.Position) {
 		m.request.Mark.Positions = positions
 		m.ask(marks.StepKeep)
 	default:
-		m.c.w.ledger.marks[m.request.Round] = madeMark{positions: m.request.Mark.Positions, began: m.began}
-		m.c.propose(m.by, catalog.NewMark(m.request.Mark), nil)
+		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Mark.Positions, began: m.began}
+		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Mark), nil)
 	}
 }
 
@@ -143,7 +143,7 @@ func (p *process) truncateLog(position uint64) {
 		return
 	}
 	n.truth.cut(position)
-	if err := persist.Rewind(n.disk, position, end); err != nil {
+	if err := persist.Truncate(n.disk, position, end); err != nil {
 		p.w.fail("node %d: %v", n.number, err)
 	}
 }

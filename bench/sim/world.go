@@ -215,7 +215,7 @@ type Disks struct {
 	Revived, Forgotten, Failovers, Lent, Returned int
 	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
 	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
-	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Rewinds int
+	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Truncations int
 	Drives
 }
 
@@ -279,7 +279,7 @@ func (w *World) Run() (errs []string) {
 	w.every(faultTick, w.strike)
 	w.every(faultTick, w.arbiter.tick)
 	if w.ledger != nil {
-		w.every(markEvery, w.arbiter.real.mark)
+		w.every(recoveryPointInterval, w.arbiter.real.startRecoveryPoint)
 	}
 	for _, c := range w.clients {
 		w.after(w.delay(), c.next)

@@ -140,8 +140,8 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 		return refuse(refused)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case primary.Rewind != 0: // what it has done since the mark must not be acknowledged
-		return refuse(RewindFirst)
+	case primary.TruncateAt != 0: // what it has done since the mark must not be acknowledged
+		return refuse(TruncationRequired)
 	}
 	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
 		wasInSync := primary.HasInSyncReplica(&by.Member)
@@ -302,7 +302,7 @@ func (s *State) end(m *Member) {
 		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
 	}
 	m.InSync, m.inSyncVersion = [len(m.InSync)]directory.Replica{}, s.applied
-	m.StoredAt, m.Rewind, m.Stale = 0, 0, replicaSet{}
+	m.StoredAt, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }
 
@@ -310,5 +310,5 @@ func (s *State) end(m *Member) {
 // whether the cluster has gone back to a mark while the process did not answer.
 func (s *State) Deposed(id string, incarnation uint64) bool {
 	m := s.ByID(id)
-	return m != nil && (m.Incarnation == 0 && slices.Contains(m.past, incarnation) || m.Incarnation == incarnation && m.Rewind != 0)
+	return m != nil && (m.Incarnation == 0 && slices.Contains(m.past, incarnation) || m.Incarnation == incarnation && m.TruncateAt != 0)
 }

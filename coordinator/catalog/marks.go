@@ -12,7 +12,7 @@ import (
 // mark that all disks have (see coordinator/marks). If all members are down and one of them has lost its power, all logs are cut off there.
 
 // Mark is one moment in the logs of all processes.
-type Mark struct {
+type RecoveryPoint struct {
 	Number    uint64     // marks are counted
 	Layout    uint64     // see directory.Directory.Layout
 	Positions []Position // none: there is no such moment. The list is replaced, never changed.
@@ -26,7 +26,7 @@ type Position struct {
 }
 
 // Of returns where the mark is in a process's log; the zero value if it is not there.
-func (m *Mark) Of(p directory.IncarnationID) Position {
+func (m *RecoveryPoint) Of(p directory.IncarnationID) Position {
 	if i := slices.IndexFunc(m.Positions, func(at Position) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
 	}
@@ -34,22 +34,24 @@ func (m *Mark) Of(p directory.IncarnationID) Position {
 }
 
 // LastMark returns the mark to which the cluster would go back. It has no positions once a shard has changed hands.
-func (s *State) LastRecoveryPoint() Mark {
+func (s *State) LastRecoveryPoint() RecoveryPoint {
 	layout := uint64(0)
 	for i := range s.shards {
 		layout += s.shards[i].Epoch
 	}
-	if layout != s.mark.Layout {
-		return Mark{Number: s.mark.Number, Layout: layout}
+	if layout != s.recoveryPoint.Layout {
+		return RecoveryPoint{Number: s.recoveryPoint.Number, Layout: layout}
 	}
-	return s.mark
+	return s.recoveryPoint
 }
 
 // NewMark makes m the last mark. m.Number must be that of the one before, unless m has no positions: that ends the last mark,
 // and those that are still being made.
-func NewMark(m Mark) *Entry { return &Entry{Change: &troupev1.CatalogEntry_Mark{Mark: m.encode()}} }
+func NewRecoveryPoint(m RecoveryPoint) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_Mark{Mark: m.encode()}}
+}
 
-func (m *Mark) encode() *troupev1.CatalogMark {
+func (m *RecoveryPoint) encode() *troupev1.CatalogMark {
 	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.Layout}
 	for _, p := range m.Positions {
 		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.IncarnationID), Position: p.Position, Boot: p.Boot})
@@ -57,8 +59,8 @@ func (m *Mark) encode() *troupev1.CatalogMark {
 	return e
 }
 
-func decodeMark(e *troupev1.CatalogMark) (m Mark, ok bool) {
-	m = Mark{Number: e.GetNumber(), Layout: e.GetLayout()}
+func decodeRecoveryPoint(e *troupev1.CatalogMark) (m RecoveryPoint, ok bool) {
+	m = RecoveryPoint{Number: e.GetNumber(), Layout: e.GetLayout()}
 	for _, p := range e.GetPositions() {
 		if p.GetProcess() > directory.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
@@ -70,15 +72,15 @@ func decodeMark(e *troupev1.CatalogMark) (m Mark, ok bool) {
 
 // setMark leaves the epoch as it is: marks come each second, and nobody routes by them.
 func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
-	m, ok := decodeMark(e)
+	m, ok := decodeRecoveryPoint(e)
 	switch {
 	case !ok:
 		return refuse(Malformed)
-	case len(m.Positions) > 0 && m.Number != s.mark.Number:
+	case len(m.Positions) > 0 && m.Number != s.recoveryPoint.Number:
 		return refuse(StaleEpoch)
 	}
-	m.Number = s.mark.Number + 1
-	s.mark = m
+	m.Number = s.recoveryPoint.Number + 1
+	s.recoveryPoint = m
 	return same()
 }
 
@@ -119,7 +121,7 @@ func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 }
 
 func (s *State) newTruncate() *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Rewind{Rewind: &troupev1.CatalogRewind{Mark: s.mark.Number}}}
+	return &Entry{Change: &troupev1.CatalogEntry_Rewind{Rewind: &troupev1.CatalogRewind{Mark: s.recoveryPoint.Number}}}
 }
 
 // rewind ends the logs of all processes at the last mark. None of these processes is ever up again.
@@ -140,11 +142,11 @@ func (s *State) rollBackToRecoveryPoint() {
 	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
-		m.Rewind = cmp.Or(m.Rewind, last.Of(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
+		m.TruncateAt = cmp.Or(m.TruncateAt, last.Of(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
-	s.mark = Mark{Number: last.Number + 1}
+	s.recoveryPoint = RecoveryPoint{Number: last.Number + 1}
 }
 
 // Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s

@@ -35,7 +35,7 @@ func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
 	copied(t, s, apply, "ab")
 	m := s.LastRecoveryPoint()
 	m.Positions = []Position{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
-	if first, twice := apply(NewMark(m)), apply(NewMark(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
+	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
 	for i := range s.members {
@@ -81,10 +81,10 @@ func TestWhenLogsAreCut(t *testing.T) {
 func TestRewind(t *testing.T) {
 	s, apply := marked(t, "")
 	apply(s.newTruncate())
-	if r := apply(restart("b", RestartInfo{})); r.Refused != RewindFirst || r.Move != 200 {
+	if r := apply(restart("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
 		t.Errorf("%+v", r)
 	}
-	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != RewindFirst || !s.Deposed(id("c"), 1) {
+	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Deposed(id("c"), 1) {
 		t.Errorf("a process that has stood still is back: %+v", r)
 	}
 	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.IncarnationID{1, 3}})).Err(); err != nil {
@@ -95,7 +95,7 @@ func TestRewind(t *testing.T) {
 	}
 	forget, _ := s.NewForget(id("a"), nil, 3)
 	apply(s.Before(forget, View{}))
-	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].Rewind != 100 {
+	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
 		t.Errorf("%+v, %+v", a, s.previous)
 	}
 }

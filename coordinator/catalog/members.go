@@ -133,8 +133,8 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if first != nil || s.staleHeirFirst(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
-	if m.Rewind != 0 && m.Disk == now.Disk && e.GetRewound() != m.Rewind {
-		return Result{Refused: RewindFirst, Move: m.Rewind}
+	if m.TruncateAt != 0 && m.Disk == now.Disk && e.GetRewound() != m.TruncateAt {
+		return Result{Refused: TruncationRequired, Move: m.TruncateAt}
 	}
 	if now.Witness && s.Owned(m.Number) > 0 {
 		return refuse(HasShards)
@@ -142,7 +142,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if now.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	if m.Rewind == 0 && m.Disk == now.Disk && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
+	if m.TruncateAt == 0 && m.Disk == now.Disk && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
 		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: now.Since, Node: m.Name, Shards: s.Owned(m.Number)})
 	}
 	s.count(m.Number, e.GetKeys())
@@ -249,8 +249,8 @@ func (s *State) up(e *troupev1.CatalogUp) Result {
 		return refuse(StaleTerm)
 	case m.State != directory.Down:
 		return same()
-	case m.Rewind != 0:
-		return refuse(RewindFirst)
+	case m.TruncateAt != 0:
+		return refuse(TruncationRequired)
 	case e.GetTurned() != m.turned:
 		return refuse(StaleEpoch)
 	}

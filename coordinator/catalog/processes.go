@@ -15,8 +15,8 @@ type incarnationHistory struct {
 	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
 	previous []directory.PreviousIncarnation
 	// takeovers are the last ones. Directories share the list, too.
-	failovers []directory.Failover
-	mark      Mark // the last one in their logs
+	failovers     []directory.Failover
+	recoveryPoint RecoveryPoint // the last one in their logs
 }
 
 // tookOver notes a takeover.
@@ -40,7 +40,7 @@ func (p *incarnationHistory) ended(m *Member, kept bool) {
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
 func (p *incarnationHistory) inherit(m *Member, heir directory.Number) {
-	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, Rewind: m.Rewind})
+	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
 			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.IncarnationID), m.IncarnationID
@@ -66,8 +66,8 @@ func (p *incarnationHistory) isPrevious(n directory.IncarnationID) bool {
 
 func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	e.Process = uint32(p.lastIncarnationID)
-	if p.mark.Number != 0 {
-		e.Mark = p.mark.encode()
+	if p.recoveryPoint.Number != 0 {
+		e.Mark = p.recoveryPoint.encode()
 	}
 	for _, t := range p.failovers {
 		e.Takeovers = append(e.Takeovers, &troupev1.CatalogTakeover{
@@ -76,7 +76,7 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, f := range p.previous {
 		e.Former = append(e.Former, &troupev1.CatalogFormer{
-			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.Rewind,
+			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.TruncateAt,
 		})
 	}
 }
@@ -84,7 +84,7 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 // restore reads what encode has written; false: it makes no sense.
 func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.mark, ok = decodeMark(e.GetMark()); !ok || e.GetProcess() > directory.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
+	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetMark()); !ok || e.GetProcess() > directory.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
 		return false
 	}
 	p.lastIncarnationID = directory.IncarnationID(e.GetProcess())
@@ -102,7 +102,7 @@ func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 		}
 		p.previous = append(p.previous, directory.PreviousIncarnation{
 			IncarnationID: directory.IncarnationID(f.GetProcess()), Member: directory.Number(f.GetMember()),
-			As: directory.IncarnationID(f.GetAs()), Log: directory.IncarnationID(f.GetLog()), Rewind: f.GetRewind(),
+			As: directory.IncarnationID(f.GetAs()), Log: directory.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
 		})
 	}
 	return true

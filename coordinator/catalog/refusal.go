@@ -43,7 +43,7 @@ const (
 	ShardMissing
 	ReplicaRequired
 	HasShards
-	RewindFirst
+	TruncationRequired
 	OthersUnheard
 	HandedFirst
 	UnknownLoss
@@ -86,7 +86,7 @@ var refusals = [...]string{
 	ShardMissing:       "the copy does not have a shard that others have",
 	ReplicaRequired:    "the owner reaches nobody, and its copy is up: that takes over",
 	HasShards:          "the member has shards, which a witness does not keep: drain it first",
-	RewindFirst:        "the cluster has lost its power, and the member's log must be cut off at the last mark",
+	TruncationRequired: "the cluster has lost its power, and the member's log must be cut off at the last mark",
 	OthersUnheard:      "it is not known yet whether the other members have lost their power too",
 	HandedFirst:        "shards were handed over to the member's last process: it must look for them on its disk",
 	UnknownLoss:        "no loss of data has this ID",

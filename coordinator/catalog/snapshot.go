@@ -48,7 +48,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
-		StoredAt: uint32(m.StoredAt), Rewind: m.Rewind, ConsolePort: uint32(m.ConsolePort),
+		StoredAt: uint32(m.StoredAt), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
 	e.Copies, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
@@ -93,7 +93,7 @@ func (s *State) Restore(data []byte) error {
 		m.Number, m.Leaving, m.Restarting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
 		m.turned, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
-		m.StoredAt, m.Rewind = directory.Number(v.GetStoredAt()), v.GetRewind()
+		m.StoredAt, m.TruncateAt = directory.Number(v.GetStoredAt()), v.GetRewind()
 		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}

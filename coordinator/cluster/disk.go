@@ -179,14 +179,14 @@ func (c *Cluster) diskMissingError() error {
 		c.o.Dir, c.Owned(), c.o.Name)
 }
 
-var errRewind = errors.New("the cluster has lost its power, and this node's data cannot go back to the last moment that all disks have")
+var errTruncate = errors.New("the cluster has lost its power, and this node's data cannot go back to the last moment that all disks have")
 
 // joined returns the error of an entry by which this node joins. With catalog.RewindFirst it has cut off its log, and may ask again.
 func (c *Cluster) handleJoinResult(r catalog.Result) error {
-	if r.Refused == catalog.RewindFirst && c.o.Disk != nil && c.hooks.Load() == nil {
+	if r.Refused == catalog.TruncationRequired && c.o.Disk != nil && c.hooks.Load() == nil {
 		c.o.Logger.Warn("the cluster has lost its power: all nodes go back to the last moment that all disks have, so that no transaction is half there")
-		if err := c.o.Disk.Rewind(r.Move); err != nil {
-			return fmt.Errorf("%w: %w", errRewind, err)
+		if err := c.o.Disk.Truncate(r.Move); err != nil {
+			return fmt.Errorf("%w: %w", errTruncate, err)
 		}
 	}
 	return r.Err()

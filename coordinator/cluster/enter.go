@@ -100,9 +100,9 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 					return err
 				}
 				continue
-			case errors.Is(err, errRewind):
+			case errors.Is(err, errTruncate):
 				return err
-			case errors.Is(err, catalog.RewindFirst):
+			case errors.Is(err, catalog.TruncationRequired):
 				continue
 			case errors.Is(err, catalog.OthersUnheard):
 				news = "this machine was started anew: waiting to see whether the other nodes have ended too"

@@ -34,7 +34,7 @@ func (c *Cluster) Run(h Hooks) {
 	c.hooks.Store(&h)
 	c.extend()
 	c.done.Go(f.run)
-	c.done.Go(func() { marks.Lead(c.ctx, Marks{c}, c.o.Logger) })
+	c.done.Go(func() { marks.Lead(c.ctx, RecoveryPoints{c}, c.o.Logger) })
 	if c.o.Witness {
 		c.done.Go(func() { c.witnessLoop(h.Deposed) })
 	}

@@ -14,24 +14,24 @@ import (
 )
 
 // Marks is a Cluster as a marks.Cluster.
-type Marks struct{ Of *Cluster }
+type RecoveryPoints struct{ Of *Cluster }
 
-var errNoMarks = errors.New("the node takes no part in marks")
+var errNoRecoveryPoints = errors.New("the node takes no part in marks")
 
 // Last implements marks.Catalog.
-func (m Marks) Last() (last catalog.Mark) {
+func (m RecoveryPoints) Last() (last catalog.RecoveryPoint) {
 	m.Of.store.with(func(s *catalog.State) { last = s.LastRecoveryPoint() })
 	return last
 }
 
 // Set implements marks.Catalog.
-func (m Marks) Set(ctx context.Context, next catalog.Mark) error {
-	_, err := m.Of.Propose(ctx, catalog.NewMark(next))
+func (m RecoveryPoints) Set(ctx context.Context, next catalog.RecoveryPoint) error {
+	_, err := m.Of.Propose(ctx, catalog.NewRecoveryPoint(next))
 	return err
 }
 
 // Led implements marks.Cluster.
-func (m Marks) Led() *directory.Directory {
+func (m RecoveryPoints) Led() *directory.Directory {
 	if !m.Of.store.group().IsLeader {
 		return nil
 	}
@@ -39,13 +39,13 @@ func (m Marks) Led() *directory.Directory {
 }
 
 // Ask implements marks.Cluster.
-func (m Marks) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Answer, err error) {
+func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Answer, err error) {
 	if to.ID == m.Of.store.self {
 		return m.here(ctx, r)
 	}
 	b, err := json.Marshal(r)
 	if err == nil {
-		b, err = m.Of.transport.Request(ctx, m.Of.actorAddr(to), kindMark, b)
+		b, err = m.Of.transport.Request(ctx, m.Of.actorAddr(to), kindRecoveryPoint, b)
 	}
 	if err == nil {
 		err = json.Unmarshal(b, &a)
@@ -53,15 +53,15 @@ func (m Marks) Ask(ctx context.Context, to *directory.Member, r marks.Request) (
 	return a, err
 }
 
-func (m Marks) here(ctx context.Context, r marks.Request) (marks.Answer, error) {
-	if hooks := m.Of.hooks.Load(); hooks != nil && hooks.Mark != nil {
-		return hooks.Mark(ctx, r)
+func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Answer, error) {
+	if hooks := m.Of.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
+		return hooks.RecoveryPoint(ctx, r)
 	}
-	return marks.Answer{}, errNoMarks
+	return marks.Answer{}, errNoRecoveryPoints
 }
 
 // asked answers the leader.
-func (m Marks) asked(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
+func (m RecoveryPoints) asked(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
 	var r marks.Request
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, errMessage

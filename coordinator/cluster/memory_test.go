@@ -66,7 +66,7 @@ func (m *memory) Handed(by directory.IncarnationID, epochs map[int]uint64) error
 	return nil
 }
 
-func (m *memory) Rewind(uint64) error { return errors.ErrUnsupported }
+func (m *memory) Truncate(uint64) error { return errors.ErrUnsupported }
 
 // follow notes which shards the node has, as their engines do.
 func (m *memory) follow(d *directory.Directory) {

@@ -12,19 +12,19 @@ import (
 
 // Kinds of control messages.
 const (
-	kindRaft      transport.Kind = 1 + iota // between replicas of the catalog
-	kindHeartbeat                           // to the leader
-	kindBeatAck                             // from it
-	kindPropose                             // a request, only as kindJoin: a join entry, to any member
-	kindRebalance                           // a request to the leader: to rebalance at once
-	kindDecide                              // a request to the leader: an entry to propose
-	kindReport                              // a request to the leader: what members have reported with heartbeats
-	kindFound                               // a request: to let the sender found the cluster
-	kindWho                                 // a request: which process this is, by its incarnation
-	kindSurvey                              // a request: how long this replica's log is
-	kindRecover                             // a request: to recover the cluster
-	kindAsks                                // a request: whether the sender is a member
-	kindMark                                // a request of the leader: a marks.Request
+	kindRaft          transport.Kind = 1 + iota // between replicas of the catalog
+	kindHeartbeat                               // to the leader
+	kindBeatAck                                 // from it
+	kindPropose                                 // a request, only as kindJoin: a join entry, to any member
+	kindRebalance                               // a request to the leader: to rebalance at once
+	kindDecide                                  // a request to the leader: an entry to propose
+	kindReport                                  // a request to the leader: what members have reported with heartbeats
+	kindFound                                   // a request: to let the sender found the cluster
+	kindWho                                     // a request: which process this is, by its incarnation
+	kindSurvey                                  // a request: how long this replica's log is
+	kindRecover                                 // a request: to recover the cluster
+	kindAsks                                    // a request: whether the sender is a member
+	kindRecoveryPoint                           // a request of the leader: a marks.Request
 )
 
 // kindBelongs is a request of a node whose cluster was recovered without its knowledge.

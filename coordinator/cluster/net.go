@@ -60,7 +60,7 @@ func (c *Cluster) handle() {
 	c.transport.HandleRequest(kindSurvey, c.surveyed)
 	c.transport.HandleRequest(kindRecover, c.recovered)
 	c.transport.HandleRequest(kindBelongs, c.belongs)
-	c.transport.HandleRequest(kindMark, Marks{c}.asked)
+	c.transport.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.asked)
 	c.transport.HandleRequest(kindName, func(context.Context, transport.From, []byte) ([]byte, error) {
 		return binary.AppendUvarint(nil, c.incarnation), nil
 	})

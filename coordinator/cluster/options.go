@@ -71,7 +71,7 @@ type Disk interface {
 	// Restart returns what the disk knows of the end of the last process.
 	RestartInfo() catalog.RestartInfo
 	// Rewind gives up what the log has after a position. It is called before the node has shards.
-	Rewind(position uint64) error
+	Truncate(position uint64) error
 	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed
 	// them over. It is called before the node has shards.
 	Handed(by directory.IncarnationID, epochs map[int]uint64) error
@@ -132,7 +132,7 @@ type Hooks struct {
 	// wait for the end of the node's sagas.
 	Farewell func()
 	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
-	Mark func(context.Context, marks.Request) (marks.Answer, error)
+	RecoveryPoint func(context.Context, marks.Request) (marks.Answer, error)
 }
 
 // complete replaces nil by functions that do nothing.

@@ -26,7 +26,7 @@ func Flush(ctx context.Context, c Cluster, d *directory.Directory) (Durable, err
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {
 		return m.Disk == 0 || m.State == directory.Down
 	})
-	r := Request{Step: stepOutlast, Mark: catalog.Mark{Layout: d.Layout()}}
+	r := Request{Step: stepOutlast, Mark: catalog.RecoveryPoint{Layout: d.Layout()}}
 	answers, err := askAll(ctx, c, nodes, r)
 	if err == nil {
 		r.Step, r.Mark.Positions = stepSync, positions(nodes, answers)

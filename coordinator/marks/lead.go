@@ -17,9 +17,9 @@ import (
 // Catalog keeps the last mark.
 type Catalog interface {
 	// Last is catalog.LastMark, by this node's replica.
-	Last() catalog.Mark
+	Last() catalog.RecoveryPoint
 	// Set carries out a catalog.NewMark.
-	Set(ctx context.Context, next catalog.Mark) error
+	Set(ctx context.Context, next catalog.RecoveryPoint) error
 }
 
 // Cluster is what the leader makes marks with.
@@ -66,7 +66,7 @@ func Lead(ctx context.Context, c Cluster, log *slog.Logger) {
 			l.good = began
 			continue
 		}
-		wanted, err := l.mark(ctx, d)
+		wanted, err := l.createPoint(ctx, d)
 		unmarked := errors.Is(err, errUnmarked)
 		if err == nil {
 			l.good = began
@@ -83,11 +83,11 @@ func Lead(ctx context.Context, c Cluster, log *slog.Logger) {
 func (l *leader) giveUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, every)
 	defer cancel()
-	return l.Set(ctx, catalog.Mark{}) == nil
+	return l.Set(ctx, catalog.RecoveryPoint{}) == nil
 }
 
 // mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
-func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool, err error) {
+func (l *leader) createPoint(ctx context.Context, d *directory.Directory) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
 		return false, errUnmarked
@@ -95,7 +95,7 @@ func (l *leader) mark(ctx context.Context, d *directory.Directory) (wanted bool,
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	last := l.Last()
-	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.Mark{Number: last.Number, Layout: d.Layout()}}
+	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, Layout: d.Layout()}}
 	answers, err := askAll(ctx, l, nodes, r)
 	if slices.ContainsFunc(answers, func(a Answer) bool { return a.Off }) {
 		return false, errUnmarked

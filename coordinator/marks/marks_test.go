@@ -20,7 +20,7 @@ type world struct {
 	asked func(to int, r Request) // is called before a node hears a step
 
 	mu   sync.Mutex
-	last catalog.Mark
+	last catalog.RecoveryPoint
 }
 
 func newWorld() *world {
@@ -32,23 +32,23 @@ func newWorld() *world {
 	return w
 }
 
-func (w *world) Marked() bool                                      { return true }
-func (w *world) Ready(directory.IncarnationID, uint64) bool        { return true }
-func (w *world) Keep(context.Context, *catalog.Mark) (bool, error) { return true, nil }
-func (w *world) Led() *directory.Directory                         { return w.d }
+func (w *world) RecoveryPointsEnabled() bool                                { return true }
+func (w *world) Ready(directory.IncarnationID, uint64) bool                 { return true }
+func (w *world) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) { return true, nil }
+func (w *world) Led() *directory.Directory                                  { return w.d }
 
 func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error) {
 	w.asked(int(to.IncarnationID-1), r)
 	return w.nodes[to.IncarnationID-1].Answer(ctx, r)
 }
 
-func (w *world) Last() catalog.Mark {
+func (w *world) Last() catalog.RecoveryPoint {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
 }
 
-func (w *world) Set(_ context.Context, next catalog.Mark) error {
+func (w *world) Set(_ context.Context, next catalog.RecoveryPoint) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next.Number = w.last.Number + 1
@@ -82,7 +82,7 @@ func TestMarkIsOneMoment(t *testing.T) {
 				}
 			}
 			inTime := late < l.hold
-			if _, err := l.mark(t.Context(), w.d); (err == nil) != inTime {
+			if _, err := l.createPoint(t.Context(), w.d); (err == nil) != inTime {
 				t.Errorf("a node is %v late: %v", late, err)
 			}
 			if client.Wait(); w.last.Of(1).Position < first && w.last.Of(2).Position >= second {

@@ -16,9 +16,9 @@ import (
 type Request struct {
 	Step  int
 	To    directory.IncarnationID
-	Round uint64        // the same in all steps of one attempt
-	Hold  time.Duration // how long output may be held back
-	Mark  catalog.Mark  // with the number of the one before, and with positions in the last step
+	Round uint64                // the same in all steps of one attempt
+	Hold  time.Duration         // how long output may be held back
+	Mark  catalog.RecoveryPoint // with the number of the one before, and with positions in the last step
 }
 
 // The steps of a mark, and those of Flush.
@@ -41,11 +41,11 @@ type Answer struct {
 // Disk is where a node keeps its log and its copies.
 type Disk interface {
 	// Marked tells whether the node takes part in marks.
-	Marked() bool
+	RecoveryPointsEnabled() bool
 	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
 	Ready(p directory.IncarnationID, layout uint64) bool
 	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
-	Keep(ctx context.Context, m *catalog.Mark) (replicas bool, err error)
+	Keep(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error)
 }
 
 // Node is a node's part in marks. Set its exported fields before it is used.
@@ -77,7 +77,7 @@ func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	switch {
 	case r.Step == StepKeep && !n.release(r.Round):
 		return Answer{}, errLate
-	case r.Step == StepLook && !n.Disk.Marked():
+	case r.Step == StepLook && !n.Disk.RecoveryPointsEnabled():
 		return Answer{Off: true}, nil
 	case !n.Disk.Ready(r.To, r.Mark.Layout):
 		return Answer{}, errUnready
@@ -139,7 +139,7 @@ func (n *Node) Outlast(ctx context.Context) error {
 	if done || err != nil {
 		return err
 	}
-	return n.Catalog.Set(ctx, catalog.Mark{})
+	return n.Catalog.Set(ctx, catalog.RecoveryPoint{})
 }
 
 // poll calls done until that returns true, for some time at most, and tells whether it has.

@@ -130,11 +130,11 @@ func replicationSection(w *report) {
 		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
 	}
 	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
-		st, marked := c.ReplicationStats(), 0
-		if st.Marked {
-			marked = 1
+		st, hasRecoveryPoint := c.ReplicationStats(), 0
+		if st.HasRecoveryPoint {
+			hasRecoveryPoint = 1
 		}
-		w.fields("troupe_marked", marked, "troupe_reads_of_copies", st.Read)
+		w.fields("troupe_marked", hasRecoveryPoint, "troupe_reads_of_copies", st.Read)
 	}
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.Spare()+1,

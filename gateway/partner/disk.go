@@ -137,7 +137,7 @@ func (k keeper) run() {
 		}
 		if time.Since(synced) >= syncEvery {
 			if synced = time.Now(); k.o.Disk.Policy() != persist.Never {
-				_, _ = k.Sync(k.ctx, &catalog.Mark{}) // the next write tells of an error
+				_, _ = k.Sync(k.ctx, &catalog.RecoveryPoint{}) // the next write tells of an error
 			}
 			k.sweep()
 		}
@@ -322,7 +322,7 @@ func (k keeper) sweep() {
 
 // Sync makes the copies durable that the catalog counts, once they have their logs up to a mark. all is false if one is not
 // on the disk whole.
-func (p *Partners) Sync(ctx context.Context, at *catalog.Mark) (all bool, err error) {
+func (p *Partners) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all bool, err error) {
 	all = true
 	d := p.o.Where.Load()
 	for _, c := range (keeper{p}).counted(d) {

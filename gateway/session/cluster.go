@@ -53,7 +53,7 @@ type ReplicationStats struct {
 	Lapsed    uint64 // links that could not, as the log was not there any more
 	Read      uint64 // commands that were answered from a copy
 	// Marked: there is a moment to which all nodes go back after a loss of power.
-	Marked bool
+	HasRecoveryPoint bool
 }
 
 // Recoverer is the part of a Cluster that there is also before the node is a member again.

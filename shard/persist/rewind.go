@@ -10,7 +10,7 @@ import (
 
 // Rewind cuts off the log in a directory at a position at which a frame ends. No Store may be open. A crash meanwhile does no
 // harm if Rewind is called again. The next records have positions after end, which is how far the log was.
-func Rewind(fs disk.FS, position, end uint64) error {
+func Truncate(fs disk.FS, position, end uint64) error {
 	names, err := fs.List()
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func Rewind(fs disk.FS, position, end uint64) error {
 	}
 	for _, g := range slices.Backward(l.segments) {
 		if g.start <= position {
-			return l.rewind(g, position, end)
+			return l.truncateSegment(g, position, end)
 		}
 		if err := errors.Join(fs.Remove(g.name()), fs.SyncDir()); err != nil {
 			return err
@@ -39,7 +39,7 @@ func Rewind(fs disk.FS, position, end uint64) error {
 }
 
 // rewind cuts off the last segment.
-func (l *loader) rewind(g segment, position, end uint64) error {
+func (l *loader) truncateSegment(g segment, position, end uint64) error {
 	f, err := l.open(g)
 	if f != nil {
 		defer f.close()
