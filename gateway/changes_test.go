@@ -195,7 +195,7 @@ func TestLogIsTheData(t *testing.T) {
 			logs[i].mu.Lock()
 			defer logs[i].mu.Unlock()
 			logs[i].records = append(logs[i].records, records...)
-			r.Safe(end)
+			r.Commit(end)
 		})
 		defer r.Close()
 	}

@@ -191,7 +191,7 @@ func TestCopies(t *testing.T) {
 	for i, g := range nodes {
 		eventually(t, "the log is safe", func() bool {
 			g.Log().Pass()
-			return g.Log().Safe() == g.Log().Last()
+			return g.Log().Committed() == g.Log().Last()
 		})
 		has, err := nodes[1-i].TakeCopy(d.Members[i].IncarnationID)
 		if err != nil || has == nil {

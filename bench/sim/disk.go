@@ -60,7 +60,7 @@ func (s *storage) open(p *process) {
 	}
 	s.drive.start()
 	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
-		if r.Safe(end); !p.w.o.Whole {
+		if r.Commit(end); !p.w.o.Whole {
 			s.written = end
 		}
 		if err := changelog.Each(records, func(r *changelog.Record) error {
@@ -148,7 +148,7 @@ func (s *storage) settle() {
 // release lets the output go that need not wait any more.
 func (s *storage) release() {
 	if w := s.p.w; w.o.Whole {
-		s.written = s.log.Safe()
+		s.written = s.log.Committed()
 		w.checkInSyncReplicas()
 	}
 	waiting := s.waiting

@@ -94,7 +94,7 @@ func (d *drive) start() {
 	}
 	p.node.truth.cut(p.last())
 	p.log.Read(func(r *changelog.Reader, _ []byte, end uint64) {
-		if r.Safe(end); end == p.last() && !p.dead {
+		if r.Commit(end); end == p.last() && !p.dead {
 			p.node.truth.note(d)
 		}
 	})

@@ -154,7 +154,7 @@ func (h *file) Write(b []byte) (n int, err error) {
 		n, err = h.File.Write(b)
 		f.sizes[h.name].written += n
 		if err == nil && isSegment(h.name) && f.sizes[h.name].written > n && f.d.p.log != nil {
-			f.vouched = f.d.p.log.Safe()
+			f.vouched = f.d.p.log.Committed()
 		}
 		return err
 	})

@@ -50,7 +50,7 @@ func (j *jobs) spawn(f func()) {
 		} else {
 			j.live = slices.DeleteFunc(j.live, func(o *job) bool { return o == one })
 		}
-		if j.p.log.Safe() > j.p.written {
+		if j.p.log.Committed() > j.p.written {
 			j.p.release()
 		}
 		j.p.settle()

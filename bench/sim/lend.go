@@ -35,13 +35,13 @@ type switchoverState struct {
 
 // gift is an exchange of roles, at the process that gives.
 type switchover struct {
-	to     *replicaSender
-	shards []directory.Kept
-	lent   bool
-	step   int
-	until  int64  // when the step is given up, or repeated
-	safe   uint64 // the position up to which the log must be safe
-	over   uint64 // the catalog's epoch at which the outcome is certain, 0: not known
+	to             *replicaSender
+	shards         []directory.Kept
+	lent           bool
+	step           int
+	until          int64  // when the step is given up, or repeated
+	commitPosition uint64 // the position up to which the log must be safe
+	over           uint64 // the catalog's epoch at which the outcome is certain, 0: not known
 }
 
 // The steps of a gift.
@@ -188,14 +188,14 @@ func (g *switchover) tick(p *process) {
 		}
 		g.each(p, engine.ForNode.Unseal)
 	case g.step == sealing && !slices.ContainsFunc(g.shards, unsealed):
-		g.step, g.safe = asking, p.last()
+		g.step, g.commitPosition = asking, p.last()
 		p.log.Pass()
 		g.to.ask(func(epochs map[int]uint64, _ []int) {
 			if has(epochs, g.shards) {
 				g.step = agreed
 			}
 		})
-	case g.step == agreed && p.log.Safe() >= g.safe:
+	case g.step == agreed && p.log.Committed() >= g.commitPosition:
 		g.step, g.until = proposing, 0
 		p.stallReplicas(maxSwitchoverStall)
 		g.tick(p)

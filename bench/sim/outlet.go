@@ -18,7 +18,7 @@ const (
 )
 
 // tight are limits that a few replies reach.
-var tight = changelog.Limits{Output: 24, Held: 32, Unsafe: 64}
+var tight = changelog.Limits{Output: 24, Held: 32, Uncommitted: 64}
 
 // outlets are the connections of a process in a tight world.
 type outlets struct {
@@ -94,7 +94,7 @@ func (o *outlet) read(size int, take func()) {
 	case o.p.outlets.held() >= tight.Held:
 		s.ForHeld++
 	default:
-		s.ForUnsafe++
+		s.ForUncommitted++
 	}
 }
 
@@ -174,14 +174,14 @@ func (w *World) checkLimits() {
 			own := 0
 			for _, f := range o.frames {
 				if f.reads < o.reads {
-					own, unsafe = own+f.size, unsafe+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Safe()))
+					own, unsafe = own+f.size, unsafe+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
 				}
 			}
 			if held += int64(own); own >= tight.Output {
 				w.fail("node %d has read a connection with %d bytes of held output", p.number, own)
 			}
 		}
-		if held >= tight.Held || unsafe >= tight.Unsafe {
+		if held >= tight.Held || unsafe >= tight.Uncommitted {
 			w.fail("node %d has read connections with %d bytes of held output, and %d of unsafe records", p.number, held, unsafe)
 		}
 	}

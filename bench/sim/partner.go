@@ -86,7 +86,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 	o := &replicaSender{p: p, at: at, link: newLink(p, to)}
 	o.log = p.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 		if !o.gates {
-			r.Safe(end)
+			r.Commit(end)
 		}
 		o.send(append(standby.RecordsHead(nil, end), records...))
 	})
@@ -96,7 +96,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 	}
 	o.acknowledged = func(position uint64) {
 		if o.gates {
-			o.log.Safe(position)
+			o.log.Commit(position)
 			p.release()
 		}
 	}

@@ -177,7 +177,7 @@ type Troubles struct {
 }
 
 // Pressure counts inputs of clients and of streams that were not read at once; of those, for which limit; and commands that were not forwarded for a full stream.
-type Pressure struct{ ClientsStopped, StreamsStopped, ForOutput, ForHeld, ForUnsafe, Withheld int }
+type Pressure struct{ ClientsStopped, StreamsStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
 
 // Membership counts what befalls the members of whole worlds.
 type Membership struct {

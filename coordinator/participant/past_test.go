@@ -15,7 +15,7 @@ func (n *net) keep() *net {
 		m.log = changelog.New()
 		m.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 			m.disk = append(m.disk, records...)
-			r.Safe(end)
+			r.Commit(end)
 		})
 	}
 	return n

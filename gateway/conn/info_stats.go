@@ -115,7 +115,7 @@ func kilo(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 func replicationSection(w *report) {
 	d := w.srv.Env.Where.Load()
 	inSync := d.InSync(d.Self)
-	last, safe := offsets(w.log)
+	last, committed := offsets(w.log)
 	servers, _ := w.srv.Downstreams.Status()
 	id, last := shownStream(servers, last)
 	roleFields(w)
@@ -127,7 +127,7 @@ func replicationSection(w *report) {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
 	}
 	for i, m := range inSync {
-		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, safe))
+		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
 	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0

@@ -78,7 +78,7 @@ func role(s *session.Session, r *session.LocalCall) {
 		r.Out.Int(s.Server.Importer.Offset())
 		return
 	}
-	last, safe := offsets(s.Conn.Log())
+	last, committed := offsets(s.Conn.Log())
 	servers, _ := s.Server.Downstreams.Status()
 	_, last = shownStream(servers, last)
 	inSync := inSyncReplicas(s)
@@ -96,7 +96,7 @@ func role(s *session.Session, r *session.LocalCall) {
 		r.Out.Array(3)
 		r.Out.BulkString(hostOf(s, m))
 		r.Out.BulkString(strconv.Itoa(portOf(s, m)))
-		r.Out.BulkString(strconv.FormatInt(safe, 10))
+		r.Out.BulkString(strconv.FormatInt(committed, 10))
 	}
 }
 
@@ -133,11 +133,11 @@ func inSyncReplicas(s *session.Session) []*directory.Member {
 }
 
 // offsets returns how far a node's log is, and how far all replicas have it. Both are 0 if nobody needs the log.
-func offsets(l *changelog.Log) (last, safe int64) {
+func offsets(l *changelog.Log) (last, committed int64) {
 	if l == nil {
 		return 0, 0
 	}
-	return int64(l.Last()), int64(l.Safe())
+	return int64(l.Last()), int64(l.Committed())
 }
 
 const (

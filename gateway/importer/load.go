@@ -127,5 +127,5 @@ func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) erro
 	}
 	last := log.Last() // as a client's reply would, the next batch waits for the disk and the copies
 	log.Pass()
-	return until(ctx, func() bool { return log.Safe() >= last })
+	return until(ctx, func() bool { return log.Committed() >= last })
 }

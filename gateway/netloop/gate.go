@@ -17,7 +17,7 @@ import (
 const maxHeld = 64 << 20
 
 // limits tell when a connection is crowded.
-var limits = changelog.Limits{Output: SoftOutput, Held: maxHeld, Unsafe: maxHeld}
+var limits = changelog.Limits{Output: SoftOutput, Held: maxHeld, Uncommitted: maxHeld}
 
 // Gate is what the connections of a node have to do with its log.
 type Gate struct {
@@ -48,26 +48,26 @@ func (o *outlet) waits() bool { return o.held != nil || o.W.After != 0 }
 // sift takes out of W what must not leave yet, and brings what has waited and may. The log's
 // readers get what there is before that: with one that has it safe at once nobody waits. It
 // returns up to where the log is safe.
-func (o *outlet) sift() (safe uint64) {
+func (o *outlet) sift() (committed uint64) {
 	if o.turns {
 		o.gate.Log.FlushIfLocal()
 	} else {
 		o.gate.Log.Pass()
 	}
-	safe = o.gate.Log.Safe()
-	if !o.Apart && (o.held != nil || o.W.After > safe) {
+	committed = o.gate.Log.Committed()
+	if !o.Apart && (o.held != nil || o.W.After > committed) {
 		o.keepBack(o.passed)
 	}
 	if o.W.After = 0; o.held == nil {
-		return safe
+		return committed
 	}
-	out := o.held.Take(safe)
+	out := o.held.Take(committed)
 	o.W.Buf = append(o.W.Buf, out...)
 	o.gate.held.Add(-int64(len(out)))
 	if o.held.Empty() {
 		o.forget()
 	}
-	return safe
+	return committed
 }
 
 // queues are empty ones, as connections wait again and again.
@@ -95,7 +95,7 @@ func (o *outlet) keepBack(from int) {
 // Hold ends a frame that begins at an offset in W, see Apart. Frames that wait keep their order; others
 // overtake them.
 func (o *outlet) Hold(from int) {
-	if o.W.After != 0 && o.W.After > o.gate.Log.Safe() {
+	if o.W.After != 0 && o.W.After > o.gate.Log.Committed() {
 		o.keepBack(from)
 	}
 	o.W.After = 0

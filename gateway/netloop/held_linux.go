@@ -5,9 +5,9 @@ import "github.com/troupedb/troupe/shard/changelog"
 // held are the connections of a loop that have output which waits for the node's log.
 type held struct {
 	list
-	asked bool   // the log will wake the loop when more is safe
-	safe  uint64 // than this
-	wake  func() // does so
+	asked     bool   // the log will wake the loop when more is safe
+	committed uint64 // than this
+	wake      func() // does so
 }
 
 // withhold keeps back what must not leave yet.
@@ -33,7 +33,7 @@ func (l *loop) letGo() bool {
 
 // release sends what may leave by now.
 func (h *held) release(log *changelog.Log) {
-	if safe := log.Safe(); len(h.conns) > 0 && (!h.asked || safe != h.safe) {
+	if committed := log.Committed(); len(h.conns) > 0 && (!h.asked || committed != h.committed) {
 		h.take(func(c *epollConn) {
 			if c.listed = false; c.closed {
 				return
@@ -43,8 +43,8 @@ func (h *held) release(log *changelog.Log) {
 			}
 		})
 		if len(h.conns) > 0 && !h.asked {
-			h.asked, h.safe = true, safe
-			log.Moved(safe, h.wake)
+			h.asked, h.committed = true, committed
+			log.Moved(committed, h.wake)
 		}
 	}
 }

@@ -367,10 +367,10 @@ func (c *portableConn) flush() {
 // withhold keeps back what must not leave yet, and sees to it that it is looked at again: a
 // turn flushes.
 func (c *portableConn) withhold() {
-	if safe := c.sift(); c.held != nil && !c.listed {
+	if committed := c.sift(); c.held != nil && !c.listed {
 		c.listed = true
 		c.driver.held.Store(c, nil)
-		c.gate.Log.Moved(safe, func() {
+		c.gate.Log.Moved(committed, func() {
 			c.driver.held.Delete(c)
 			c.postLoop(func() { c.listed = false })
 		})

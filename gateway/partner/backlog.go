@@ -46,7 +46,7 @@ func (b *backlog) follow(log *changelog.Log) {
 
 // take is a changelog reader's.
 func (b *backlog) take(r *changelog.Reader, records []byte, end uint64) {
-	r.Safe(end)
+	r.Commit(end)
 	b.add(records, end, maxBacklog)
 }
 

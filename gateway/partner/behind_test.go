@@ -39,8 +39,8 @@ func TestSlowCopy(t *testing.T) {
 	for before := 0; before != behind(); time.Sleep(100 * time.Millisecond) {
 		before = behind()
 	}
-	if behind() > maxBehind+4*size || p.node.Log.Safe() == p.node.Log.Last() {
-		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Safe(), p.node.Log.Last())
+	if behind() > maxBehind+4*size || p.node.Log.Committed() == p.node.Log.Last() {
+		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
 	}
 	c.work()
 	p.settle()

@@ -207,7 +207,7 @@ func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Ke
 	if err == nil && slices.ContainsFunc(kept, func(k directory.Kept) bool { return h.epochs[k.Shard] != k.Epoch }) {
 		err = errLacks
 	}
-	for err == nil && o.p.o.Log.Safe() < position {
+	for err == nil && o.p.o.Log.Committed() < position {
 		if err = context.Cause(ctx); err == nil {
 			time.Sleep(time.Millisecond / 4)
 		}

@@ -128,7 +128,7 @@ func (l *link) records(r *changelog.Reader, records []byte, end uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.gates {
-		r.Safe(end)
+		r.Commit(end)
 	}
 	var head [lengthBytes + standby.MaxHead]byte
 	l.send(standby.RecordsHead(head[:lengthBytes], end), records, false)
@@ -245,7 +245,7 @@ func (l *link) take(_ *netloop.Conn, b []byte) (used int, err error) {
 		}
 	}
 	if position > 0 {
-		l.log.Safe(position)
+		l.log.Commit(position)
 	}
 	return used, nil
 }
@@ -340,7 +340,7 @@ func (l *link) release(log *changelog.Log) {
 		l.mu.Lock()
 		l.gates, l.owed, l.paid = false, 0, make(chan struct{})
 		l.mu.Unlock()
-		l.log.Safe(position)
+		l.log.Commit(position)
 	})
 	select {
 	case <-l.quiet:

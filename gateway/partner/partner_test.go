@@ -58,7 +58,7 @@ func (p *pair) DropReplica(context.Context, directory.Replica, bool, bool) error
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.promised, p.counts = p.node.Log.Safe(), false
+	p.promised, p.counts = p.node.Log.Committed(), false
 	return nil
 }
 
@@ -218,7 +218,7 @@ func (p *pair) compare(all *replay.State, err error) {
 func (p *pair) settle() {
 	p.t.Helper()
 	p.node.Log.Pass()
-	for end := time.Now().Add(time.Minute); p.node.Log.Safe() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
+	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			p.t.Fatal("the log is not safe after a minute")
 		}
@@ -266,7 +266,7 @@ func TestSilentPartner(t *testing.T) {
 	p.work(100)
 	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
 	p.node.Log.Pass()
-	if time.Sleep(10 * time.Millisecond); p.node.Log.Safe() == p.node.Log.Last() {
+	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("what the partner lacks counts as safe")
 	}
 	for range maxSilence {
@@ -305,7 +305,7 @@ func TestLargeValue(t *testing.T) {
 		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
 		p.node.Log.Pass()
 		ticks = 0
-		for seen := uint64(0); p.node.Log.Safe() < p.node.Log.Last(); runtime.Gosched() {
+		for seen := uint64(0); p.node.Log.Committed() < p.node.Log.Last(); runtime.Gosched() {
 			l.mu.Lock()
 			more := l.received > seen
 			seen = l.received

@@ -61,7 +61,7 @@ func (s *stream) finish(start int) {
 	if log == nil {
 		return
 	}
-	if last := log.Last(); !s.gated.Empty() || last > log.Safe() {
+	if last := log.Last(); !s.gated.Empty() || last > log.Committed() {
 		s.gated.Add(s.out[start:], last)
 		s.out = s.out[:start]
 	}
@@ -78,11 +78,11 @@ func (s *stream) letGo() {
 	} else {
 		log.FlushIfLocal() // the loop passes all at the end of its turn
 	}
-	safe := log.Safe()
-	s.out = append(s.out, s.gated.Take(safe)...)
+	committed := log.Committed()
+	s.out = append(s.out, s.gated.Take(committed)...)
 	if !s.gated.Empty() && !s.wakes {
 		s.wakes = true
-		log.Moved(safe, func() {
+		log.Moved(committed, func() {
 			s.conn.PostLoop(func() {
 				s.wakes = false
 				s.markDirty()

@@ -22,7 +22,7 @@ func BenchmarkLog(b *testing.B) {
 				h := enginetest.New(b, shard.Commands(), func(o *engine.Options) {
 					if logged {
 						l := changelog.New()
-						l.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Safe(end) })
+						l.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
 						o.Changes = l.Shard(0)
 					}
 				})

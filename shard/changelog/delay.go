@@ -7,9 +7,9 @@ import "time"
 func (l *Log) Delay(d time.Duration) (stop func()) {
 	return l.Read(func(r *Reader, _ []byte, end uint64) {
 		if d == 0 {
-			r.Safe(end)
+			r.Commit(end)
 			return
 		}
-		time.AfterFunc(d, func() { r.Safe(end) })
+		time.AfterFunc(d, func() { r.Commit(end) })
 	}).Close
 }

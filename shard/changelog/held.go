@@ -12,16 +12,16 @@ type Held struct {
 
 // Limits tell when so much waits for a log that connections are not read.
 type Limits struct {
-	Output int    // bytes of output that one connection holds
-	Held   int64  // and all connections of a node
-	Unsafe uint64 // bytes of records that are not safe
+	Output      int    // bytes of output that one connection holds
+	Held        int64  // and all connections of a node
+	Uncommitted uint64 // bytes of records that are not safe
 }
 
 // Crowded tells whether a connection that holds output is not to be read. all is how many bytes those of the node hold. One
 // that holds none has no part in it, and is read.
 func (m Limits) Crowded(own *Held, all int64, l *Log) bool {
-	safe := l.Safe() // first, so that it is not beyond the last
-	return own.Len() >= m.Output || all >= m.Held || l.Last()-safe >= m.Unsafe
+	committed := l.Committed() // first, so that it is not beyond the last
+	return own.Len() >= m.Output || all >= m.Held || l.Last()-committed >= m.Uncommitted
 }
 
 // part is output that waits for one position.
@@ -67,9 +67,9 @@ func (h *Held) Add(out []byte, after uint64) {
 
 // Take removes and returns the output that may leave when the log is safe up to a position. It is valid until
 // Add.
-func (h *Held) Take(safe uint64) []byte {
+func (h *Held) Take(committed uint64) []byte {
 	n := 0
-	for n < len(h.parts) && h.parts[n].after <= safe {
+	for n < len(h.parts) && h.parts[n].after <= committed {
 		n++
 	}
 	if n == 0 {

@@ -12,8 +12,8 @@ const chunkBytes = 1 << 20
 
 // Log is the log of a node. It may be used by any goroutine.
 type Log struct {
-	safe atomic.Uint64
-	last atomic.Uint64
+	committed atomic.Uint64
+	last      atomic.Uint64
 	mode
 	_ [36]byte // another cache line, so that readers of the above do not wait for those who append
 
@@ -65,7 +65,7 @@ func NewAsleep() *Log {
 // Begin makes the log begin at a position. It must have no records and no readers yet.
 func (l *Log) Begin(position uint64) {
 	l.last.Store(position)
-	l.safe.Store(position)
+	l.committed.Store(position)
 	l.passed.Store(position)
 }
 
@@ -76,7 +76,7 @@ func (l *Log) Asleep() bool { return l == nil || l.asleep.Load() }
 func (l *Log) Last() uint64 { return l.last.Load() }
 
 // Safe returns the position up to which all readers have the log safe.
-func (l *Log) Safe() uint64 { return l.safe.Load() }
+func (l *Log) Committed() uint64 { return l.committed.Load() }
 
 // append appends a record of changes and returns its position. It numbers the parts, and then clears them.
 func (l *Log) append(parts []Part) uint64 {
@@ -99,7 +99,7 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 	if len(l.readers) == 0 {
 		end := l.last.Load() + uint64(size)
 		l.last.Store(end)
-		l.safe.Store(end)
+		l.committed.Store(end)
 		return end
 	}
 	if len(l.chunk)+size > cap(l.chunk) {
@@ -213,7 +213,7 @@ func (l *Log) pass(last uint64) {
 // not block, nor use the log.
 func (l *Log) Moved(seen uint64, f func()) {
 	l.mu.Lock()
-	if l.safe.Load() == seen {
+	if l.committed.Load() == seen {
 		l.moved = append(l.moved, f)
 		f = nil
 	}
@@ -225,11 +225,11 @@ func (l *Log) Moved(seen uint64, f func()) {
 
 // Reader takes the records of a log and keeps them safe.
 type Reader struct {
-	log  *Log
-	take func(r *Reader, records []byte, end uint64)
-	from uint64
-	safe uint64 // guarded by log.mu
-	far  bool   // likewise
+	log       *Log
+	take      func(r *Reader, records []byte, end uint64)
+	from      uint64
+	committed uint64 // guarded by log.mu
+	far       bool   // likewise
 }
 
 // Read adds a reader. take gets all records that are appended from now on, in their order, and the position
@@ -241,7 +241,7 @@ func (l *Log) Read(take func(r *Reader, records []byte, end uint64)) *Reader {
 	defer l.mu.Unlock()
 	l.cut() // so that no piece has records from before
 	last := l.last.Load()
-	r := &Reader{log: l, take: take, from: last, safe: last}
+	r := &Reader{log: l, take: take, from: last, committed: last}
 	l.readers = append(slices.Clone(l.readers), r)
 	return r
 }
@@ -251,7 +251,7 @@ func (l *Log) AddReaderAtBarrier(take func(r *Reader, records []byte, end uint64
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	passed := l.passed.Load()
-	r := &Reader{log: l, take: take, from: passed, safe: passed}
+	r := &Reader{log: l, take: take, from: passed, committed: passed}
 	l.readers = append(slices.Clone(l.readers), r)
 	return r
 }
@@ -263,8 +263,8 @@ func (r *Reader) From() uint64 { return r.from }
 func (r *Reader) Undecided() uint64 { return r.log.Undecided() }
 
 // Safe reports that the reader has all records safe up to a position. Any goroutine may call it, also take.
-func (r *Reader) Safe(position uint64) {
-	r.log.settle(func() { r.safe = max(r.safe, position) })
+func (r *Reader) Commit(position uint64) {
+	r.log.settle(func() { r.committed = max(r.committed, position) })
 }
 
 // Far says that the reader is another machine, say: nothing is safe before its answer has come.
@@ -283,16 +283,16 @@ func (r *Reader) Close() {
 func (l *Log) settle(change func()) {
 	l.mu.Lock()
 	change()
-	safe, far := l.last.Load(), false
+	committed, far := l.last.Load(), false
 	for _, r := range l.readers {
-		safe, far = min(safe, r.safe), far || r.far
+		committed, far = min(committed, r.committed), far || r.far
 	}
 	if l.far.Load() != far {
 		l.far.Store(far)
 	}
 	var due []func()
-	if safe > l.safe.Load() {
-		l.safe.Store(safe)
+	if committed > l.committed.Load() {
+		l.committed.Store(committed)
 		due, l.moved = l.moved, nil
 	}
 	l.mu.Unlock()

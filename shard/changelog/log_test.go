@@ -41,8 +41,8 @@ func TestSafe(t *testing.T) {
 	l := New()
 	expect := func(want uint64) {
 		t.Helper()
-		if l.Safe() != want {
-			t.Fatalf("safe up to %d, not %d", l.Safe(), want)
+		if l.Committed() != want {
+			t.Fatalf("safe up to %d, not %d", l.Committed(), want)
 		}
 	}
 	first := l.text("12345")
@@ -58,11 +58,11 @@ func TestSafe(t *testing.T) {
 	}
 	calls := 0
 	l.Moved(first, func() { calls++ })
-	b.Safe(third)
+	b.Commit(third)
 	if expect(first); calls != 0 {
 		t.Fatal("told of a safety that is not there")
 	}
-	a.Safe(second)
+	a.Commit(second)
 	expect(second)
 	c := keep(t, l)
 	expect(second)
@@ -152,7 +152,7 @@ func TestPreparedSagas(t *testing.T) {
 			got += " "
 			return nil
 		})
-		r.Safe(end)
+		r.Commit(end)
 	})
 	b := newBranches(l)
 	yes, no, reader := Saga{ID: 1, Attempt: 1}, Saga{ID: 2, Attempt: 1}, Saga{ID: 3, Attempt: 1}
@@ -176,7 +176,7 @@ func TestPreparedSagas(t *testing.T) {
 	l.Conclude(reader, true)
 	l.Pass()
 	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
-	if got != want || len(l.sagas.live) > 0 || l.Undecided() != l.Last() || l.Safe() != l.Last() {
+	if got != want || len(l.sagas.live) > 0 || l.Undecided() != l.Last() || l.Committed() != l.Last() {
 		t.Errorf("%q, want %q; %d sagas are left", got, want, len(l.sagas.live))
 	}
 }

@@ -231,15 +231,15 @@ func (t *touched) clear() { t.at, t.whole = t.at[:0], false }
 
 // Depend makes a reply depend on the last change of its key, or of the shard if k has no name.
 func (s *Shard) Depend(k *keyspace.Key, out *reply.Writer) {
-	safe := s.log.Safe()
-	if s.last <= safe {
+	committed := s.log.Committed()
+	if s.last <= committed {
 		return
 	}
 	after := s.last
 	if len(k.Name) > 0 {
 		after = max(s.all, s.keys[k.Hash%keyPositions])
 	}
-	if after > safe {
+	if after > committed {
 		out.After = max(out.After, after)
 	}
 }

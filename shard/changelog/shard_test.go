@@ -83,7 +83,7 @@ func TestDependence(t *testing.T) {
 	expect(r.after("GET", "a"), set)
 	expect(r.after("LLEN", "x"), other)
 	r.log.Pass()
-	r.reader.Safe(set)
+	r.reader.Commit(set)
 	expect(r.after("GET", "a"), 0)
 	expect(r.after("LLEN", "x"), other)
 	flush := r.after("~flushall")

@@ -92,23 +92,23 @@ func await(t *testing.T, what string, is func() bool) {
 func TestFullDisk(t *testing.T) {
 	for _, op := range []string{"write", "create", "truncate"} {
 		n := written(t, 3)
-		await(t, "the log to be safe", func() bool { return n.Log.Safe() == n.Log.Last() })
+		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
 		n.fs.SetFail(func(o, _ string) error {
 			if o == "write" || o == op {
 				return syscall.ENOSPC
 			}
 			return nil
 		})
-		safe := n.Log.Safe()
+		safe := n.Log.Committed()
 		for range 300 { // more than a segment
 			n.Work()
 			n.Log.Pass()
 		}
-		if !n.store.Full() || n.Log.Safe() != safe {
-			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Safe(), safe)
+		if !n.store.Full() || n.Log.Committed() != safe {
+			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Committed(), safe)
 		}
 		n.fs.SetFail(nil)
-		await(t, "the log to be safe", func() bool { return n.Log.Safe() == n.Log.Last() && !n.store.Full() })
+		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 		n.safe = n.Log.Last()
 		old := n.store
 		n.fs = n.fs.Crash(1)
@@ -155,7 +155,7 @@ func dropEnd(fs *disk.Memory) {
 
 func failSync(t *testing.T, dropped bool) {
 	n := written(t, 5)
-	await(t, "the log to be safe", func() bool { return n.Log.Safe() == n.Log.Last() })
+	await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
 	failed := false
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "sync" && !failed {
@@ -164,24 +164,24 @@ func failSync(t *testing.T, dropped bool) {
 		}
 		return nil
 	})
-	r := n.Log.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Safe(end) })
+	r := n.Log.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
 	defer r.Close()
-	safe := n.Log.Safe()
+	safe := n.Log.Committed()
 	n.Work()
 	for n.Log.Last() == safe {
 		n.Work()
 	}
 	n.Log.Pass()
 	await(t, "the failure", n.store.Full)
-	if err := n.store.Sync(); !errors.Is(err, persist.ErrLost) || n.Log.Safe() != safe || !n.store.Due(100, 1<<30) {
-		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Safe(), n.Log.Last(), n.store.Due(100, 1<<30))
+	if err := n.store.Sync(); !errors.Is(err, persist.ErrLost) || n.Log.Committed() != safe || !n.store.Due(100, 1<<30) {
+		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Committed(), n.Log.Last(), n.store.Due(100, 1<<30))
 	}
 	if dropped {
 		dropEnd(n.fs)
 	}
 	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrLost) { // a prepared saga may need the damaged part
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
-			if dropped && n.Log.Safe() != safe {
+			if dropped && n.Log.Committed() != safe {
 				t.Error("the log is safe before all shards are on the disk")
 			}
 			n.Work() // sagas end
@@ -191,7 +191,7 @@ func failSync(t *testing.T, dropped bool) {
 		}
 	}
 	n.Log.Pass()
-	await(t, "the log to be safe again", func() bool { return n.Log.Safe() == n.Log.Last() && !n.store.Full() })
+	await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 	n.safe = n.Log.Last()
 	old := n.store
 	n.fs = n.fs.Crash(1)

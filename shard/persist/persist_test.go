@@ -61,7 +61,7 @@ func (n *node) start() {
 	n.records = slices.DeleteFunc(n.records, func(r records) bool { return r.end > o.Log.Last() })
 	o.Log.Read(func(r *changelog.Reader, data []byte, end uint64) {
 		n.records = append(n.records, records{end, slices.Clone(data)})
-		r.Safe(end)
+		r.Commit(end)
 	})
 	if n.epoch > 0 {
 		n.check(found, o.Log.Last())
@@ -194,7 +194,7 @@ func TestRestarts(t *testing.T) {
 				}
 			}
 			n.Log.Pass()
-			safe, old := n.Log.Safe(), n.store
+			safe, old := n.Log.Committed(), n.store
 			switch n.rand.IntN(3) {
 			case 0: // an orderly end
 				safe = n.Log.Last()

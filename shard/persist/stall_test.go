@@ -10,7 +10,7 @@ import (
 func TestStalledDisk(t *testing.T) {
 	for _, op := range []string{"write", "sync"} {
 		n := written(t, 11)
-		await(t, "the log to be safe", func() bool { return n.Log.Safe() == n.Log.Last() })
+		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
 		stalled, goOn, worked := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		stall := sync.OnceFunc(func() { close(stalled) })
 		n.fs.SetFail(func(o, _ string) error {
@@ -20,7 +20,7 @@ func TestStalledDisk(t *testing.T) {
 			}
 			return nil
 		})
-		for n.Log.Safe() == n.Log.Last() {
+		for n.Log.Committed() == n.Log.Last() {
 			n.Work()
 		}
 		go n.Log.Pass()
@@ -43,7 +43,7 @@ func TestStalledDisk(t *testing.T) {
 		})
 		close(goOn)
 		n.Log.Pass()
-		await(t, "the log to be safe again", func() bool { return n.Log.Safe() == n.Log.Last() })
+		await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() })
 		if err := n.store.Close(); err != nil {
 			t.Error(err)
 		}

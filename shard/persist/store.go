@@ -211,7 +211,7 @@ func (s *Store) written(r *changelog.Reader) {
 	case Policy(s.policy.Load()) == Always:
 		s.syncer.stir()
 	case !s.syncer.distrusts():
-		r.Safe(s.end)
+		r.Commit(s.end)
 	}
 }
 

@@ -173,7 +173,7 @@ func (s *Store) Sync() error {
 		_ = f.Close()
 	}
 	if y.durable.Store(end); now == trusted {
-		s.reader.Safe(end)
+		s.reader.Commit(end)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (s *Store) regain(all bool) {
 	}
 	s.syncer.set(trusted)
 	s.o.Logger.Warn("all shards are on the disk again")
-	s.reader.Safe(s.syncer.durable.Load())
+	s.reader.Commit(s.syncer.durable.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written(s.reader)

@@ -89,7 +89,7 @@ func TestStandby(t *testing.T) {
 		l := &link{t, s}
 		reader := log.Read(func(r *changelog.Reader, records []byte, end uint64) {
 			l.Add(append(standby.RecordsHead(nil, end), records...))
-			r.Safe(end)
+			r.Commit(end)
 		})
 		load := func() uint64 {
 			work(20)
