@@ -74,10 +74,10 @@ func (h host) Prefetch(id engine.SagaID, work []engine.Work) int { return h.n.ba
 func (h host) Tell(a *engine.Answer) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
-func (h host) Ask(to directory.IncarnationID, o *engine.Order) {
+func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
 	if m, _ := h.n.env.Where.Load().Heir(to); m != nil {
 		o.Now = h.n.base.Now()
-		h.n.order(nil, m.Number, to, o)
+		h.n.sendRequest(nil, m.Number, to, o)
 	}
 }
 

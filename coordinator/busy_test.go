@@ -24,7 +24,7 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 	call.Now = now
 	replied := make(chan string, 1)
 	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
-	var orders []*engine.Order
+	var orders []*engine.SagaRequest
 	r.ticking()
 	r.until("a repeated request for the key", func() bool {
 		orders = append(orders, peers.sent()...)

@@ -55,7 +55,7 @@ func (r *rig) mset(value string) chan string {
 }
 
 // inDoubt cuts the way to a node that was asked to prepare, and returns that order once the key here is in doubt.
-func (r *rig) inDoubt(p *fakePeers) (run *engine.Order) {
+func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	r.t.Helper()
 	replied := r.mset("1")
 	r.until("an order to prepare", func() bool {
@@ -82,14 +82,14 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.Order) {
 
 // A node that is cut off has said neither yes nor no: the saga ends here as it does there.
 func TestCutDecidesNothing(t *testing.T) {
-	for vote, want := range map[engine.OrderKind]string{engine.OrderYes: "*1 $1 1", engine.OrderNo: "*1 $-1"} {
+	for vote, want := range map[engine.RequestKind]string{engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1"} {
 		r, p := newPeerRig(t)
 		run := r.inDoubt(p)
 		if !(host{r.sagas, 0}).Missing() {
 			t.Error("outcomes may be forgotten that the other node will ask for")
 		}
 		p.cutFor(0)
-		r.sagas.Order(&engine.Order{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
+		r.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
 		if got := r.submit(r.call([]string{"MGET", r.nameAt(here)})); got != want {
 			t.Errorf("after vote %d: %s", vote, got)
 		}
@@ -104,7 +104,7 @@ func TestNobodyPreparesAfterARefusalHere(t *testing.T) {
 	for range 20 { // the shard may be busy, and refuse later
 		replied := r.mset("2")
 		r.until("the reply", func() bool {
-			if slices.ContainsFunc(p.sent(), func(o *engine.Order) bool { return len(o.Prepare) > 0 }) {
+			if slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return len(o.Prepare) > 0 }) {
 				t.Fatal("the other node is asked to prepare")
 			}
 			return len(replied) > 0
@@ -160,7 +160,7 @@ func TestReadsOverNodesNeedTheLease(t *testing.T) {
 		r.until("the reply", func() bool {
 			for _, o := range p.sent() {
 				a := &engine.Answer{Kind: engine.AnswerRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2}
-				if o.Kind == engine.OrderAbort {
+				if o.Kind == engine.RequestAbort {
 					a.Kind = engine.AnswerAborted
 				} else if len(o.Work) > 0 {
 					a.Out, a.Ends = []byte("$-1\r\n"), []int{5}

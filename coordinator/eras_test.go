@@ -14,7 +14,7 @@ func thirdIs(r *rig, state directory.State) {
 }
 
 // preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.
-func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.Order, done chan struct{}) {
+func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)
 		thirdIs(r, directory.Up)
@@ -76,7 +76,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 }
 
 // vote answers the orders to prepare.
-func vote(r *rig, runs []*engine.Order) {
+func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
 		r.sagas.Take(&engine.Answer{
 			Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
@@ -119,7 +119,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	thirdIs(r, directory.Up)
 	done := make(chan struct{})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
-	var runs []*engine.Order
+	var runs []*engine.SagaRequest
 	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	p.cutFor(reachPatience)
 	r.ticking()
@@ -128,7 +128,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	p.cutFor(0)
 	p.sent()
 	r.sagas.Take(&engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, Kept: true})
-	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.OrderResolve {
+	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.RequestResolve {
 		t.Errorf("it is told %+v", told[0])
 	}
 }
@@ -140,7 +140,7 @@ func TestManyInDoubt(t *testing.T) {
 		r.sagas.giveUp(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
 	}
 	for i := range maxFailed + 10 {
-		if o := r.sagas.orphan(&engine.Answer{Kind: engine.AnswerCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.OrderResolve {
+		if o := r.sagas.orphan(&engine.Answer{Kind: engine.AnswerCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
 			t.Fatalf("a participant of saga %d is told %d", i, o.Kind)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 type byHand struct {
 	*saga.Coordinator
 	r    *rig
-	last engine.Order
+	last engine.SagaRequest
 }
 
-func (h *byHand) Order(to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
+func (h *byHand) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
 	h.last = *o
-	return h.r.sagas.order(nil, to, p, o)
+	return h.r.sagas.sendRequest(nil, to, p, o)
 }
 func (*byHand) Post(func())                   {}
 func (*byHand) Blocked(*saga.Blocked)         {}
@@ -99,7 +99,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 	}
 	p.cutFor(0)
 	p.sent()
-	h.r.sagas.order(nil, 2, 5, &engine.Order{Kind: engine.OrderRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Now()})
+	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Now()})
 	if len(p.sent()) > 0 {
 		t.Error("it gets an order that makes it forget what 3 will ask for")
 	}
@@ -112,11 +112,11 @@ func TestDebtIsToTheHeir(t *testing.T) {
 // panicky cannot send an order to commit to node 3.
 type panicky struct{ *fakePeers }
 
-func (p panicky) Order(to directory.Number, o *engine.Order) bool {
-	if to == 3 && o.Kind == engine.OrderCommit {
+func (p panicky) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+	if to == 3 && o.Kind == engine.RequestCommit {
 		panic("a defect")
 	}
-	return p.fakePeers.Order(to, o)
+	return p.fakePeers.SendRequest(to, o)
 }
 
 // A coordinator is given up that has told one to commit and not the other, which will ask the first.
@@ -125,11 +125,11 @@ func TestGivenUpWhileCommitting(t *testing.T) {
 	thirdIs(r, directory.Up)
 	r.sagas.SetPeers(panicky{p})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() {})
-	var runs []*engine.Order
+	var runs []*engine.SagaRequest
 	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	vote(r, runs)
 	r.until("the order to keep the outcome", func() bool {
-		return slices.ContainsFunc(p.sent(), func(o *engine.Order) bool { return o.Keep })
+		return slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return o.Keep })
 	})
 }
 

@@ -45,7 +45,7 @@ func TestGroupFailsApart(t *testing.T) {
 	r, p, l := newGroupRig(t)
 	r.sagas.Take(&engine.Answer{Kind: engine.AnswerFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
 	l.turn()
-	orders := slices.DeleteFunc(p.orders[1:], func(o *engine.Order) bool { return o.Kind != engine.OrderRun })
+	orders := slices.DeleteFunc(p.orders[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
 	if l.done || len(orders) != 2 || len(orders[0].Work[0].Steps) != 1 || len(orders[1].Work[0].Steps) != 1 {
 		t.Errorf("replied %q, sent %v", l.out, orders)
 	}

@@ -136,8 +136,8 @@ func (c *instance) crashed() {
 }
 
 // Order implements saga.Port.
-func (c *instance) Order(to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
-	return c.n.order(c.driver, to, p, o)
+func (c *instance) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+	return c.n.sendRequest(c.driver, to, p, o)
 }
 
 // Post implements saga.Port.

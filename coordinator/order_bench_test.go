@@ -43,9 +43,9 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 		if name == "SET" {
 			o.Prepare = []directory.IncarnationID{process, process + 1}
 		}
-		list[i] = wire.AppendOrder(nil, &o)
+		list[i] = wire.AppendSagaRequest(nil, &o)
 	}
-	var parser wire.Orders
+	var parser wire.SagaRequestParser
 	b.ReportAllocs()
 	b.ResetTimer()
 	before := processCPU(b)
@@ -57,11 +57,11 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 		}
 		o.Now = r.now
 		o.Saga, o.Attempt, o.Era = r.node.Env.NewID(r.now), uint64(*run), *run
-		if a := r.sagas.Order(o); a == nil || a.Kind != engine.AnswerRan {
+		if a := r.sagas.HandleRequest(o); a == nil || a.Kind != engine.AnswerRan {
 			b.Fatalf("%+v", a)
 		}
-		r.sagas.Order(&engine.Order{
-			Kind: engine.OrderCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now, Ending: engine.Ending{Quiet: true},
+		r.sagas.HandleRequest(&engine.SagaRequest{
+			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now, Ending: engine.Ending{Quiet: true},
 		})
 	}
 	b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
@@ -76,8 +76,8 @@ func processCPU(b *testing.B) time.Duration {
 }
 
 // order returns one that reads or writes random keys.
-func (r *rig) order(rng *rand.Rand, name string, keys, space int) engine.Order {
-	o := engine.Order{Kind: engine.OrderRun, Round: 1, Proto: 2, Now: r.now, Shares: name == "GET"}
+func (r *rig) order(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
+	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, Shares: name == "GET"}
 	work := make([]engine.Work, len(r.node.Env.Shards))
 	for range keys {
 		words := []string{name, fmt.Sprint("key", rng.IntN(space))}

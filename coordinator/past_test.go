@@ -17,7 +17,7 @@ func TestTwoTakeovers(t *testing.T) {
 	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, As: 7, Log: 7}, {IncarnationID: 8, Member: 1, As: 8, Log: 8}}
 	r.node.Follow(&d)
 	answers := func(p directory.IncarnationID) bool {
-		return r.sagas.Order(&engine.Order{Kind: engine.OrderAbort, Saga: 2, Attempt: 1, To: p}) != nil
+		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
 	for _, of := range []directory.IncarnationID{0, 7} {
 		past, err := NewRecoveredTxns(of, &replay.State{})

@@ -15,7 +15,7 @@ import (
 // connection to the node now; true does not mean that the message arrives.
 type Peers interface {
 	// Order sends an order to the participant of a saga at another node.
-	Order(to directory.Number, o *engine.Order) bool
+	SendRequest(to directory.Number, o *engine.SagaRequest) bool
 	// Answer sends an answer of this node's participant to the saga's coordinator.
 	Answer(to directory.Number, a *engine.Answer) bool
 	// RemoveWaiter removes the waiter of a saga of this node from the queue of a key, and
@@ -36,12 +36,12 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // order sends an order to the participant at a member's process, and returns the answer if
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
-func (n *Coordinators) order(d Driver, to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer {
+func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
 	where := n.env.Where.Load()
 	m := where.Member(to)
 	heir, as := where.Heir(p)
 	switch taken := heir != nil && as != heir.IncarnationID; {
-	case taken && o.Kind == engine.OrderRun:
+	case taken && o.Kind == engine.RequestRun:
 		return moved(o)
 	case taken && to == where.Self && heir.Number != to:
 		// This process was taken over while it stood still. Its saga ends here, where the reply waits for a log that is never
@@ -49,7 +49,7 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Incarnat
 		return n.participants.take(o)
 	case taken:
 		m, to, o.To = heir, heir.Number, as
-	case o.Kind == engine.OrderRun: // what has not run is lost, whatever its node has kept
+	case o.Kind == engine.RequestRun: // what has not run is lost, whatever its node has kept
 		heir = where.Of(p)
 	}
 	switch {
@@ -59,7 +59,7 @@ func (n *Coordinators) order(d Driver, to directory.Number, p directory.Incarnat
 		return n.participants.take(o)
 	case m.State == directory.Down:
 		return away(where, to, o, engine.AnswerDown)
-	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.Order(to, o) || n.peers.Order(to, o)):
+	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
 	case cutOff(n.peers, to):
 		return &engine.Answer{Kind: engine.AnswerCut}
@@ -75,18 +75,18 @@ func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= reach
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func away(where *directory.Directory, to directory.Number, o *engine.Order, kind engine.AnswerKind) *engine.Answer {
+func away(where *directory.Directory, to directory.Number, o *engine.SagaRequest, kind engine.AnswerKind) *engine.Answer {
 	switch {
 	case !where.Survives(to):
 		return &engine.Answer{Kind: kind}
-	case o.Kind == engine.OrderRun:
+	case o.Kind == engine.RequestRun:
 		return moved(o)
 	}
 	return nil
 }
 
 // moved tells that the shards of an order are not where it was to go.
-func moved(o *engine.Order) *engine.Answer {
+func moved(o *engine.SagaRequest) *engine.Answer {
 	return &engine.Answer{Kind: engine.AnswerElsewhere, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
 }
 
@@ -96,7 +96,7 @@ const reachPatience = 5000
 
 // Order carries out an order of another node, and returns the answer if that is known at
 // once.
-func (n *Coordinators) Order(o *engine.Order) *engine.Answer {
+func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.Answer {
 	a := n.participants.take(o)
 	if a != nil {
 		sign(a, cmp.Or(o.To, n.env.Incarnation()))
@@ -156,7 +156,7 @@ func (n *Coordinators) Take(a *engine.Answer) {
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
 func (n *Coordinators) dismissOrphan(a *engine.Answer) {
 	if m, _ := n.env.Where.Load().Heir(a.From); m != nil {
-		n.order(nil, m.Number, a.From, n.orphan(a))
+		n.sendRequest(nil, m.Number, a.From, n.orphan(a))
 	}
 }
 
@@ -180,19 +180,19 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 }
 
 // orphan returns the order that ends a participant whose saga has ended.
-func (n *Coordinators) orphan(a *engine.Answer) *engine.Order {
-	o := &engine.Order{
-		Kind: engine.OrderAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), Ending: engine.Ending{Quiet: true},
+func (n *Coordinators) orphan(a *engine.Answer) *engine.SagaRequest {
+	o := &engine.SagaRequest{
+		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), Ending: engine.Ending{Quiet: true},
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
 	case a.Attempt == 0: // it has only the key that it was offered
-		o.Kind, o.Work = engine.OrderDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
+		o.Kind, o.Work = engine.RequestDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
 	case n.leftInDoubt(a.Saga):
-		o.Kind = engine.OrderResolve
+		o.Kind = engine.RequestResolve
 	case a.Kind == engine.AnswerCommitted:
-		o.Kind = engine.OrderCommit
+		o.Kind = engine.RequestCommit
 	}
 	return o
 }

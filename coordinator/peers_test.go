@@ -22,7 +22,7 @@ type fakePeers struct {
 	suspected bool
 	unreached int64
 	said      []string
-	orders    []*engine.Order
+	orders    []*engine.SagaRequest
 }
 
 func (p *fakePeers) note(format string, args ...any) bool {
@@ -35,7 +35,7 @@ func (p *fakePeers) note(format string, args ...any) bool {
 	return true
 }
 
-func (p *fakePeers) Order(to directory.Number, o *engine.Order) bool {
+func (p *fakePeers) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
 	if !p.note("order %d to node %d", o.Kind, to) {
 		return false
 	}
@@ -140,7 +140,7 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
 	order := func(to directory.Number, process directory.IncarnationID) *engine.Answer {
-		return r.sagas.order(nil, to, process, &engine.Order{Kind: engine.OrderAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
+		return r.sagas.sendRequest(nil, to, process, &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
 		to      directory.Number
@@ -196,7 +196,7 @@ func TestAnswersFindTheirCoordinator(t *testing.T) {
 }
 
 // sent returns what this node's coordinators have ordered since the last time.
-func (p *fakePeers) sent() []*engine.Order {
+func (p *fakePeers) sent() []*engine.SagaRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	orders := p.orders
@@ -212,13 +212,13 @@ func TestOrphans(t *testing.T) {
 	r.sagas.giveUp(broken)
 	for _, c := range []struct {
 		a    engine.Answer
-		want engine.OrderKind
+		want engine.RequestKind
 	}{
-		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.OrderAbort},
-		{engine.Answer{Kind: engine.AnswerAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.OrderAbort},
-		{engine.Answer{Kind: engine.AnswerCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.OrderCommit},
-		{engine.Answer{Kind: engine.AnswerHanded, Shard: there, Saga: sagaOf(1, 1)}, engine.OrderDecline},
-		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: broken.id}, engine.OrderResolve},
+		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
+		{engine.Answer{Kind: engine.AnswerAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
+		{engine.Answer{Kind: engine.AnswerCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
+		{engine.Answer{Kind: engine.AnswerHanded, Shard: there, Saga: sagaOf(1, 1)}, engine.RequestDecline},
+		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
 		r.sagas.Take(&c.a)
@@ -258,10 +258,10 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
 			t.Errorf("handed %q, sent %+v", handed, first)
 		}
-		if removed && (len(handed) != 0 || len(first) != 1 || first[0].Kind != engine.OrderDecline) {
+		if removed && (len(handed) != 0 || len(first) != 1 || first[0].Kind != engine.RequestDecline) {
 			t.Errorf("removed, handed %q, sent %+v", handed, first)
 		}
-		if len(second) != 1 || second[0].Kind != engine.OrderDecline {
+		if len(second) != 1 || second[0].Kind != engine.RequestDecline {
 			t.Errorf("the second is sent %+v", second)
 		}
 		p.take()

@@ -79,7 +79,7 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err erro
 			joined <- g.joinCluster(ctx, cfg)
 		}
 	}()
-	late, asked := time.After(answerAfter), g.shutdown.over
+	late, shutdownRequested := time.After(answerAfter), g.shutdown.over
 	for {
 		select {
 		case err := <-joined:
@@ -90,8 +90,8 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err erro
 				return false, errors.Join(err, <-joined)
 			}
 			served = true
-		case <-asked: // a client has said SHUTDOWN
-			asked = nil
+		case <-shutdownRequested: // a client has said SHUTDOWN
+			shutdownRequested = nil
 			cancel()
 		}
 	}

@@ -13,12 +13,12 @@ import (
 // nodes can. Otherwise there is one at a time, with a pause after it. There are no pauses when so much has changed
 // behind the walk that clients would have to wait for it at the end.
 type pace struct {
-	order *migrate.ExportChunk // the waiting order, nil: none
-	asked time.Time            // when the last chunk was asked for, zero: none is in flight
-	hurry bool                 // the shard is being sealed, so clients wait
-	until time.Time            // end of the pause
-	seen  uint64               // this node's count of clients' commands when it was last read
-	felt  uint64               // clients' commands at both nodes since the last pause
+	order       *migrate.ExportChunk // the waiting order, nil: none
+	requestedAt time.Time            // when the last chunk was asked for, zero: none is in flight
+	hurry       bool                 // the shard is being sealed, so clients wait
+	until       time.Time            // end of the pause
+	seen        uint64               // this node's count of clients' commands when it was last read
+	felt        uint64               // clients' commands at both nodes since the last pause
 }
 
 const (
@@ -39,7 +39,7 @@ const (
 // rest begins a pause after a chunk that took so long.
 func (p *pace) rest(took time.Duration, patient bool) {
 	times := min(restTimes, p.felt)
-	p.asked, p.felt = time.Time{}, 0
+	p.requestedAt, p.felt = time.Time{}, 0
 	if times == 0 {
 		return
 	}
@@ -55,7 +55,7 @@ func (v *mover) export() {
 	if a == nil || !v.mayExport() {
 		return
 	}
-	v.pace.order, v.pace.asked = nil, time.Now()
+	v.pace.order, v.pace.requestedAt = nil, time.Now()
 	v.work(result{move: a.Move}, func(e *engine.Engine, r *result) {
 		r.chunk, r.done = e.ExportChunk(a.Move, a.Max)
 		r.err = nil
@@ -79,9 +79,9 @@ func (v *mover) mayExport() bool {
 
 // rest begins a pause when all chunks were acknowledged.
 func (v *mover) rest() {
-	if p := &v.pace; !p.asked.IsZero() && p.order != nil && v.source.Status().Unacked == 0 {
+	if p := &v.pace; !p.requestedAt.IsZero() && p.order != nil && v.source.Status().Unacked == 0 {
 		p.felt += v.commands()
-		p.rest(time.Since(p.asked), time.Since(v.since) < patientFor)
+		p.rest(time.Since(p.requestedAt), time.Since(v.since) < patientFor)
 	}
 }
 

@@ -17,9 +17,9 @@ const topicSave peer.Topic = 'S'
 
 const (
 	// askChanges requests the sum of the change counters of a node's shards, as 8 bytes in little-endian order.
-	askChanges = iota
+	requestChanges = iota
 	// askFlushed tells a node that FLUSHALL has run. It responds when its file no longer holds the deleted keys.
-	askFlushed
+	requestSaveAfterFlush
 )
 
 var errSaveRequest = errors.New("malformed request about a save")
@@ -30,14 +30,14 @@ func (k *keeper) hear(_ directory.Number, request []byte, answer func([]byte)) e
 		return errSaveRequest
 	}
 	switch request[0] {
-	case askChanges:
+	case requestChanges:
 		answer(binary.LittleEndian.AppendUint64(nil, k.changes()))
-	case askFlushed:
+	case requestSaveAfterFlush:
 		k.done.Go(func() {
 			if k.wants() && (k.runningSave() != nil || k.file.Exists()) {
 				k.saveAfterFlush()
 			}
-			answer([]byte{askFlushed})
+			answer([]byte{requestSaveAfterFlush})
 		})
 	default:
 		return errSaveRequest
@@ -87,7 +87,7 @@ func (k *keeper) flushed(call *saga.Call) (beforeReply func(done func())) {
 			if k.wants() {
 				own.Go(k.saveAfterFlush)
 			}
-			answers := k.askOthers(askFlushed)
+			answers := k.askOthers(requestSaveAfterFlush)
 			if slices.ContainsFunc(answers, func(a []byte) bool { return a == nil }) && k.wants() && k.ctx.Err() == nil {
 				k.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
 			}
@@ -110,7 +110,7 @@ func (k *keeper) saveAfterFlush() {
 
 // changesOfOthers returns the sum of the change counters of the other nodes that respond.
 func (k *keeper) changesOfOthers() (sum uint64) {
-	for _, answer := range k.askOthers(askChanges) {
+	for _, answer := range k.askOthers(requestChanges) {
 		if len(answer) == 8 {
 			sum += binary.LittleEndian.Uint64(answer)
 		}

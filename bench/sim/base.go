@@ -148,14 +148,14 @@ type links struct{ p *process }
 
 // Order implements coordinator.Peers and coordinator.Driver: the order travels as bytes, and
 // what is known at once comes back.
-func (l links) Order(to directory.Number, o *engine.Order) bool {
+func (l links) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
 	p := l.p
 	s := p.stream(to)
 	if s == nil || p.dead {
 		return false
 	}
 	p.w.sent(o)
-	b := wire.AppendOrder(nil, o)
+	b := wire.AppendSagaRequest(nil, o)
 	l.post(s, len(b), func() { l.arrived(s, b) })
 	p.arrow()
 	return true
@@ -174,7 +174,7 @@ func (l links) post(s *stream, size int, take func()) {
 // arrived takes an order at the other end of a stream.
 func (l links) arrived(s *stream, b []byte) {
 	p := l.p
-	parsed, err := wire.ParseOrder(slices.Clone(b), p.env.Table)
+	parsed, err := wire.ParseSagaRequest(slices.Clone(b), p.env.Table)
 	if err != nil {
 		p.w.fail("an order does not come through: %v", err)
 		return
@@ -185,7 +185,7 @@ func (l links) arrived(s *stream, b []byte) {
 		return
 	}
 	parsed.Now = to.clock()
-	if a := to.sagas.Order(parsed); a != nil {
+	if a := to.sagas.HandleRequest(parsed); a != nil {
 		b := wire.AppendAnswer(nil, a)
 		s.served.send(to, len(b), written{from, to.last()}, output{to.last(), func() {
 			p.w.net.send(to.number, p.number, func() { p.run(func() { p.handleResponse(b) }) })
@@ -195,7 +195,7 @@ func (l links) arrived(s *stream, b []byte) {
 }
 
 // spoil makes an order what its memory may be from now on.
-func spoil(o *engine.Order) {
+func spoil(o *engine.SagaRequest) {
 	for i := range o.Work {
 		w := &o.Work[i]
 		for _, s := range w.Steps {

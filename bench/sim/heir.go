@@ -205,7 +205,7 @@ func (r *replica) Append(records []byte) {
 type holder struct{ l *link }
 
 // Ask implements takeover.Link.
-func (h holder) Ask(s *takeover.Share, inherits bool) (answer takeover.Share, ok bool) {
+func (h holder) Request(s *takeover.Share, inherits bool) (answer takeover.Share, ok bool) {
 	p, w, question, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
 		return answer, false

@@ -106,20 +106,20 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 }
 
 // sent counts orders that cross the network.
-func (w *World) sent(o *engine.Order) {
+func (w *World) sent(o *engine.SagaRequest) {
 	switch s := &w.Stats; o.Kind {
-	case engine.OrderRun:
+	case engine.RequestRun:
 		if len(o.Work) == 0 && len(o.Prepare) == 0 {
 			s.Confirms++
 		}
 		if len(o.Work) > 0 && o.Mute {
 			s.Workspaces++
 		}
-	case engine.OrderAbort:
+	case engine.RequestAbort:
 		if o.Again {
 			s.Again++
 		}
-	case engine.OrderAsk:
-		s.Asks++
+	case engine.RequestQueryVote:
+		s.VoteRequests++
 	}
 }

@@ -157,7 +157,7 @@ type Stats struct {
 	// What nodes have made of them.
 	Downs, Ups, Moves, Moved, Refused, Fenced int
 	// Sagas. Asks are questions of participants that did not hear from the coordinator.
-	Messages, Wounds, Again, Confirms, Commits, Asks, Blocked, Handed int
+	Messages, Wounds, Again, Confirms, Commits, VoteRequests, Blocked, Handed int
 	// Groups of several calls, those that were undone and done call by call, and those whose
 	// members were told that it is unknown. Keys whose time has come, keys that sagas began
 	// to share, and sagas that waited to have one alone whose time had come.

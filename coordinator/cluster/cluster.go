@@ -30,13 +30,13 @@ type Cluster struct {
 	transport   *transport.Transport
 	membership  *membership.Membership
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	hooks  atomic.Pointer[Hooks]
-	beats  chan beat
-	join   chan struct{}
-	asked  atomic.Bool // somebody has asked to rebalance at once
+	ctx                context.Context
+	cancel             context.CancelFunc
+	done               sync.WaitGroup
+	hooks              atomic.Pointer[Hooks]
+	beats              chan beat
+	join               chan struct{}
+	rebalanceRequested atomic.Bool // somebody has asked to rebalance at once
 	// leaving: the node must not join again by itself.
 	leaving atomic.Bool
 	// joining is the identity of the cluster that this node is becoming a member of.

@@ -154,7 +154,7 @@ func (l *leader) tick() {
 			l.term, l.controller, l.pending = 0, nil, nil
 			l.arbiter.StepDown()
 		}
-		l.c.asked.Store(false)
+		l.c.rebalanceRequested.Store(false)
 		return
 	}
 	if st.Term != l.term {
@@ -167,7 +167,7 @@ func (l *leader) tick() {
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
 		entries = l.arbiter.Tick(s, &l.c.reports.loads, l.c.now(), time.Now().UnixMilli())
-		if l.c.asked.Swap(false) {
+		if l.c.rebalanceRequested.Swap(false) {
 			l.controller.Rebalance(l.c.now())
 		}
 		actions = l.controller.Decide(s, l.c.leaderView(&st))

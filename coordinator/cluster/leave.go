@@ -307,7 +307,7 @@ func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
 	r, _ := c.Report(ctx) // a leader that does not answer is noticed below
 	moves = len(r.Plan)
 	if c.raft().Status().IsLeader {
-		c.asked.Store(true)
+		c.rebalanceRequested.Store(true)
 		return moves, nil
 	}
 	addr := c.leaderAddr()

@@ -61,7 +61,7 @@ func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Answer
 }
 
 // asked answers the leader.
-func (m RecoveryPoints) asked(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
+func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
 	var r marks.Request
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, errMessage

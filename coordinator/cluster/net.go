@@ -60,7 +60,7 @@ func (c *Cluster) handle() {
 	c.transport.HandleRequest(kindSurvey, c.surveyed)
 	c.transport.HandleRequest(kindRecover, c.recovered)
 	c.transport.HandleRequest(kindBelongs, c.belongs)
-	c.transport.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.asked)
+	c.transport.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
 	c.transport.HandleRequest(kindName, func(context.Context, transport.From, []byte) ([]byte, error) {
 		return binary.AppendUvarint(nil, c.incarnation), nil
 	})
@@ -68,7 +68,7 @@ func (c *Cluster) handle() {
 		if r := c.raft(); r == nil || !r.Status().IsLeader {
 			return nil, errNoLeader
 		}
-		c.asked.Store(true)
+		c.rebalanceRequested.Store(true)
 		return nil, nil
 	})
 }

@@ -25,11 +25,11 @@ type Source struct {
 
 // exporting is how far the source has exported the shard.
 type exporting struct {
-	asked    bool  // an ExportChunk is under way
-	askAt    int64 // earliest time for the next one
-	walked   int64 // since when the walk has stopped: it has ended, or sagas hold the rest
-	last     bool  // the last chunk was exported
-	progress engine.Progress
+	requested     bool  // an ExportChunk is under way
+	nextRequestAt int64 // earliest time for the next one
+	walked        int64 // since when the walk has stopped: it has ended, or sagas hold the rest
+	last          bool  // the last chunk was exported
+	progress      engine.Progress
 }
 
 // window has the chunks that were sent and not acknowledged.
@@ -67,7 +67,7 @@ func NewSource(shard int, assigned directory.Assignment, now int64) *Source {
 // Begin starts the move.
 func (s *Source) Begin(now int64) []Action {
 	s.do(BeginExport{s.begun.MoveID})
-	s.ask(now)
+	s.requestChunk(now)
 	return s.take()
 }
 
@@ -95,7 +95,7 @@ func (s *Source) Status() Status {
 
 // Chunk takes the results of engine.ExportChunk, and the progress after it.
 func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, now int64) []Action {
-	s.asked, s.progress = false, p
+	s.requested, s.progress = false, p
 	if s.phase != copying && s.phase != sealed {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 		s.giveUp(err.Error(), now)
 		return s.take()
 	case chunk == nil:
-		s.askAt = now + PollEvery
+		s.nextRequestAt = now + PollEvery
 	default:
 		s.push(chunk, now)
 	}
@@ -113,7 +113,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 		s.walked = math.MaxInt64
 	}
 	s.weigh(now)
-	s.ask(now)
+	s.requestChunk(now)
 	return s.take()
 }
 
@@ -125,7 +125,7 @@ func (s *Source) weigh(now int64) {
 	silent := len(s.unacked) > 0 && now-s.heardAt >= ResendAfter
 	switch {
 	case s.phase == copying && (over || behind > MaxBehind && !silent):
-		s.phase, s.sealedAt, s.askAt = sealed, now, now
+		s.phase, s.sealedAt, s.nextRequestAt = sealed, now, now
 		s.do(Seal{})
 	case s.phase == sealed && !over && left > 0 && (behind <= MaxBehind/2 || silent):
 		s.phase = copying
@@ -150,10 +150,10 @@ func (s *Source) send(seq uint64, chunk []byte) {
 }
 
 // ask asks for the next chunk if the window has room.
-func (s *Source) ask(now int64) {
-	if (s.phase == copying || s.phase == sealed) && !s.asked && !s.last && now >= s.askAt &&
+func (s *Source) requestChunk(now int64) {
+	if (s.phase == copying || s.phase == sealed) && !s.requested && !s.last && now >= s.nextRequestAt &&
 		len(s.unacked) < Window && s.bytes < WindowBytes {
-		s.asked = true
+		s.requested = true
 		s.do(ExportChunk{s.begun.MoveID, ChunkBytes})
 	}
 }
@@ -172,7 +172,7 @@ func (s *Source) Frame(f *Frame, now int64) []Action {
 		s.acknowledged(f.Seq, now)
 		s.resend(now)
 	}
-	s.ask(now)
+	s.requestChunk(now)
 	return s.take()
 }
 
@@ -232,7 +232,7 @@ func (s *Source) Tick(now int64, behind int) []Action {
 		if s.next > 0 {
 			s.weigh(now)
 		}
-		s.ask(now)
+		s.requestChunk(now)
 	case deciding, aborting:
 		if now >= s.proposeAt {
 			s.propose(now)

@@ -90,7 +90,7 @@ type era struct {
 }
 
 // late tells whether an order is older than what is still remembered.
-func (e *era) late(o *engine.Order) bool { return o.Era+1 < e.now }
+func (e *era) late(o *engine.SagaRequest) bool { return o.Era+1 < e.now }
 
 // hear takes the era of an order, and forgets what ended two before.
 func (e *era) hear(s *stripe, now uint32) {
@@ -120,7 +120,7 @@ func (e *era) list(p *participant) {
 
 var spare = sync.Pool{New: func() any { return &participant{} }}
 
-func newParticipant(o *engine.Order) *participant {
+func newParticipant(o *engine.SagaRequest) *participant {
 	p := spare.Get().(*participant)
 	p.saga, p.attempt, p.heard = o.Saga, o.Attempt, o.Now
 	return p

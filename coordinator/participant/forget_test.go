@@ -13,7 +13,7 @@ func TestOutcomeOutlastsTheReturn(t *testing.T) {
 	n.tick(1)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.end(1, engine.OrderCommit, 1)
+	n.end(1, engine.RequestCommit, 1)
 	two := n.restart(2)
 	n.nodes[two].Sleep()
 	n.standing[coordinator], n.standing[two], n.missing = Gone, Down, true
@@ -38,12 +38,12 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	n.nodes[1].holds[3] = true
 	n.run(1, 1, 2, false)
 	n.standing[2] = Away // the answer is lost
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderAsk, Saga: 7, Attempt: 1, From: 2, Now: n.now})
+	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: 7, Attempt: 1, From: 2, Now: n.now})
 	n.standing[1], n.standing[2] = Down, Up
 	n.now += resolveAfter
 	n.nodes[2].Tick(n.now)
 	n.did(2, "run 4", "commit 4")
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderResolve, Saga: 7, Attempt: 1})
+	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1})
 	n.now += patience
 	n.nodes[1].Tick(n.now) // nor does it abort by itself
 	n.did(1, "run 3", "run 3")
@@ -51,6 +51,6 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	m := n.nodes[1]
 	answer(m.busy[0])
 	m.busy[0].Done(m.busy[0])
-	n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
+	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.did(1, "commit 3")
 }

@@ -76,7 +76,7 @@ func (p *participant) ended() bool { return p.state >= committed }
 
 // begin begins a round and returns its work. If there is none, the shards are asked whether
 // what the saga has there is still there.
-func (p *participant) begin(o *engine.Order) []engine.Work {
+func (p *participant) begin(o *engine.SagaRequest) []engine.Work {
 	work := o.Work
 	if len(work) == 0 {
 		work = p.branches
@@ -159,7 +159,7 @@ func (p *participant) assemble() {
 }
 
 // repeat returns what is to be said to an order that has come before.
-func (p *participant) repeat(o *engine.Order) *engine.Answer {
+func (p *participant) repeat(o *engine.SagaRequest) *engine.Answer {
 	switch {
 	case p.state == aborted, p.state == committed && o.Round != p.number:
 		return p.outcome()

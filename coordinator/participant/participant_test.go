@@ -27,11 +27,11 @@ type node struct {
 	*Participants
 	net   *net
 	self  directory.IncarnationID
-	tasks []string        // that shards were given
-	told  []string        // what the coordinator was told
-	busy  []*engine.Task  // that wait at shards
-	holds map[int]bool    // shards that are busy
-	cut   []*engine.Order // that were not delivered
+	tasks []string              // that shards were given
+	told  []string              // what the coordinator was told
+	busy  []*engine.Task        // that wait at shards
+	holds map[int]bool          // shards that are busy
+	cut   []*engine.SagaRequest // that were not delivered
 	log   *changelog.Log
 	disk  []byte // what the log has
 }
@@ -73,7 +73,7 @@ func answer(t *engine.Task) {
 
 func (n *node) Tell(a *engine.Answer) { n.told = append(n.told, text(a)) }
 
-func (n *node) Ask(to directory.IncarnationID, o *engine.Order) {
+func (n *node) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
 	o.Now = n.net.now
 	heir, standing := n.Heir(to)
 	if standing != Up {
@@ -114,7 +114,7 @@ func text(a *engine.Answer) string {
 
 // run orders a round on shards; all are asked to prepare if prepare says so.
 func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
-	o := &engine.Order{Kind: engine.OrderRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
+	o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
 		o.Prepare = []directory.IncarnationID{1, 2}
 	}
@@ -124,8 +124,8 @@ func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prep
 	return text(n.nodes[at].Take(o))
 }
 
-func (n *net) end(at directory.IncarnationID, kind engine.OrderKind, attempt uint64) string {
-	return text(n.nodes[at].Take(&engine.Order{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
+func (n *net) end(at directory.IncarnationID, kind engine.RequestKind, attempt uint64) string {
+	return text(n.nodes[at].Take(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
 }
 
 func (n *net) tick(ms int64) {
@@ -161,8 +161,8 @@ func TestOneParticipantForAllShards(t *testing.T) {
 	n.expect("run", n.run(1, 1, 1, true, 3, 4, 5), "ran 3 4 5")
 	n.expect("the same once more", n.run(1, 1, 1, true, 3, 4, 5), "ran 3 4 5")
 	n.did(1, "run 3", "run 4", "run 5")
-	n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
-	n.expect("commit once more", n.end(1, engine.OrderCommit, 1), "committed")
+	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
+	n.expect("commit once more", n.end(1, engine.RequestCommit, 1), "committed")
 	n.did(1, "commit 3", "commit 4", "commit 5")
 
 	m := n.nodes[2]
@@ -173,14 +173,14 @@ func TestOneParticipantForAllShards(t *testing.T) {
 	if want := []string{"ran 3 4 5"}; !slices.Equal(m.told, want) {
 		t.Errorf("told %q", m.told)
 	}
-	n.expect("abort", n.end(2, engine.OrderAbort, 1), "aborted")
+	n.expect("abort", n.end(2, engine.RequestAbort, 1), "aborted")
 	n.expect("a late copy", n.run(2, 1, 1, true, 3), "aborted")
 }
 
 // An attempt that was aborted before it came is never done, the next one is.
 func TestAbortOvertakes(t *testing.T) {
 	n := newNet(t)
-	n.expect("abort", n.end(1, engine.OrderAbort, 1), "aborted")
+	n.expect("abort", n.end(1, engine.RequestAbort, 1), "aborted")
 	n.expect("run", n.run(1, 1, 1, false, 3), "aborted")
 	n.expect("run again", n.run(1, 2, 1, false, 3), "ran 3")
 	n.expect("a second round of what is not there", n.run(2, 2, 2, false, 3), "elsewhere")
@@ -199,7 +199,7 @@ func TestPreparedCommitWithoutCoordinator(t *testing.T) {
 		n.did(1, "run 3", "commit 3")
 		n.did(2, "run 4", "commit 4")
 		n.standing[coordinator] = Up // it was only away, and has given up
-		n.expect("its abort", n.end(1, engine.OrderAbort, 1), "committed")
+		n.expect("its abort", n.end(1, engine.RequestAbort, 1), "committed")
 	}
 }
 
@@ -226,9 +226,9 @@ func TestYesBinds(t *testing.T) {
 	n.now += resolveAfter
 	n.nodes[1].Tick(n.now) // it asks 2 in vain
 	n.standing[coordinator] = Up
-	n.expect("abort", n.end(1, engine.OrderAbort, 1), "")
+	n.expect("abort", n.end(1, engine.RequestAbort, 1), "")
 	n.standing[2] = Up
-	n.expect("abort elsewhere", n.end(2, engine.OrderAbort, 1), "aborted")
+	n.expect("abort elsewhere", n.end(2, engine.RequestAbort, 1), "aborted")
 	n.tick(resolveAfter)
 	n.did(1, "run 3", "abort 3")
 }
@@ -253,12 +253,12 @@ func TestYesBindsWhileAsked(t *testing.T) {
 func TestOneKnowsTheOutcome(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []directory.IncarnationID{1, 2} {
-		n.nodes[p].Take(&engine.Order{
-			Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
+		n.nodes[p].Take(&engine.SagaRequest{
+			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
 			Work: []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
-	n.end(2, engine.OrderCommit, 1)
+	n.end(2, engine.RequestCommit, 1)
 	n.standing[coordinator] = Away
 	n.tick(resolveAfter)
 	n.did(1, "run 3", "commit 3")
@@ -268,7 +268,7 @@ func TestOneKnowsTheOutcome(t *testing.T) {
 func TestGoneIsForgotten(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
-	n.end(1, engine.OrderCommit, 1)
+	n.end(1, engine.RequestCommit, 1)
 	n.standing[coordinator] = Gone
 	n.tick(keptAfter)
 	n.tick(keptAfter)
@@ -281,24 +281,24 @@ func TestGoneIsForgotten(t *testing.T) {
 func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
-	n.end(1, engine.OrderCommit, 1)
-	if !n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Ending: engine.Ending{Keep: true}}).Kept {
+	n.end(1, engine.RequestCommit, 1)
+	if !n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Ending: engine.Ending{Keep: true}}).Kept {
 		t.Error("it does not say that it keeps the outcome")
 	}
-	n.end(1, engine.OrderCommit, 1) // the order from before, which comes late
+	n.end(1, engine.RequestCommit, 1) // the order from before, which comes late
 	live := func() int { return len(n.nodes[1].stripe(7).live) }
 	other := func(era uint32) { // of the same stripe
 		id := engine.SagaID(8)
 		for n.nodes[1].stripe(id) != n.nodes[1].stripe(7) {
 			id++
 		}
-		n.nodes[1].Take(&engine.Order{Kind: engine.OrderRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
-		n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: id, Attempt: 1, Era: era, Ending: engine.Ending{Quiet: true}})
+		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
+		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, Ending: engine.Ending{Quiet: true}})
 	}
 	if other(2); live() != 1 {
 		t.Fatal("an outcome that was to be kept is forgotten")
 	}
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderCommit, Saga: 7, Attempt: 1, Era: 2, Ending: engine.Ending{Quiet: true}})
+	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, Ending: engine.Ending{Quiet: true}})
 	if other(3); live() != 1 {
 		t.Fatal("it is forgotten after one era")
 	}
@@ -312,8 +312,8 @@ func TestEras(t *testing.T) {
 // those was lost. That vote may have been a No, after which the coordinator's node has aborted.
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
-	n.nodes[1].Take(&engine.Order{
-		Kind: engine.OrderRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
+	n.nodes[1].Take(&engine.SagaRequest{
+		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.standing[coordinator], n.standing[2] = Down, Down
@@ -321,6 +321,6 @@ func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n.standing[2] = Gone
 	n.tick(resolveAfter)
 	n.tick(resolveAfter)
-	n.nodes[1].Take(&engine.Order{Kind: engine.OrderNo, Saga: 7, Attempt: 1, From: coordinator})
+	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: 7, Attempt: 1, From: coordinator})
 	n.did(1, "run 3", "abort 3")
 }

@@ -22,7 +22,7 @@ type Host interface {
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
 	Tell(a *engine.Answer)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
-	Ask(to directory.IncarnationID, o *engine.Order)
+	Ask(to directory.IncarnationID, o *engine.SagaRequest)
 	// Standing tells what is known of a process.
 	Standing(p directory.IncarnationID) Standing
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
@@ -86,33 +86,33 @@ func (n *Participants) stripe(id engine.SagaID) *stripe {
 
 // Take carries out an order. It returns the answer if that is known at once, which is valid
 // until the coordinator's next order to this participant. Else it is told later, if there is any.
-func (n *Participants) Take(o *engine.Order) *engine.Answer {
+func (n *Participants) Take(o *engine.SagaRequest) *engine.Answer {
 	if n.asleep.Load() {
 		return nil
 	}
 	s := n.stripe(o.Saga)
 	switch o.Kind {
-	case engine.OrderRun:
+	case engine.RequestRun:
 		return n.run(s, o)
-	case engine.OrderCommit, engine.OrderAbort:
+	case engine.RequestCommit, engine.RequestAbort:
 		end := n.commit
-		if o.Kind == engine.OrderAbort {
+		if o.Kind == engine.RequestAbort {
 			end = n.abort
 		}
 		if a := end(s, o); !o.Quiet {
 			return a
 		}
-	case engine.OrderResolve:
+	case engine.RequestResolve:
 		s.mu.Lock()
 		if p := s.live[o.Saga]; p != nil && p.attempt == o.Attempt {
 			p.alone = true
 		}
 		s.mu.Unlock()
-	case engine.OrderAsk:
-		n.asked(s, o)
-	case engine.OrderYes, engine.OrderNo:
+	case engine.RequestQueryVote:
+		n.handleVoteRequest(s, o)
+	case engine.RequestVoteYes, engine.RequestVoteNo:
 		n.voted(s, o)
-	case engine.OrderDecline:
+	case engine.RequestDecline:
 		for i := range o.Work {
 			n.host.Do(&engine.Task{Kind: engine.TaskAbort, Saga: o.Saga, Now: o.Now, Work: engine.Work{Shard: o.Work[i].Shard}})
 		}
@@ -121,7 +121,7 @@ func (n *Participants) Take(o *engine.Order) *engine.Answer {
 }
 
 // run begins a round, or answers again if it is over.
-func (n *Participants) run(s *stripe, o *engine.Order) *engine.Answer {
+func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.Answer {
 	s.mu.Lock()
 	era := s.era(n.process(o.Saga))
 	era.hear(s, o.Era) // first, as that may forget this saga's last attempt
@@ -163,7 +163,7 @@ func (n *Participants) run(s *stripe, o *engine.Order) *engine.Answer {
 }
 
 // handOut gives each shard its task.
-func (n *Participants) handOut(s *stripe, p *participant, o *engine.Order, work []engine.Work) *engine.Answer {
+func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.Answer {
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
@@ -244,7 +244,7 @@ func (n *Participants) finished(t *engine.Task) {
 }
 
 // commit makes the attempt's changes final.
-func (n *Participants) commit(s *stripe, o *engine.Order) *engine.Answer {
+func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.Answer {
 	s.mu.Lock()
 	s.era(n.process(o.Saga)).hear(s, o.Era)
 	p, kept := s.find(o), o.Keep
@@ -278,7 +278,7 @@ func (n *Participants) commit(s *stripe, o *engine.Order) *engine.Answer {
 }
 
 // abort takes the attempt's changes back, unless its participants decide among themselves.
-func (n *Participants) abort(s *stripe, o *engine.Order) *engine.Answer {
+func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.Answer {
 	how := engine.TaskAbort
 	if o.Again {
 		how = engine.TaskRetry

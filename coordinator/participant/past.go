@@ -68,7 +68,7 @@ func (n *Participants) Outcomes() (all []changelog.Saga) {
 
 // find returns the participant of an order's saga, also one that has committed in an earlier process; nil:
 // there is none.
-func (s *stripe) find(o *engine.Order) *participant {
+func (s *stripe) find(o *engine.SagaRequest) *participant {
 	p := s.live[o.Saga]
 	if p != nil || o.Attempt == 0 || s.committed[o.Saga] != o.Attempt {
 		return p

@@ -85,8 +85,8 @@ func TestUnpreparedIsNo(t *testing.T) {
 	n.ticks()
 	n.did(one, "abort 3")
 	n.did(two)
-	n.expect("the coordinator's abort", n.end(one, engine.OrderAbort, 1), "aborted")
-	n.expect("the coordinator's abort", n.end(two, engine.OrderAbort, 1), "aborted")
+	n.expect("the coordinator's abort", n.end(one, engine.RequestAbort, 1), "aborted")
+	n.expect("the coordinator's abort", n.end(two, engine.RequestAbort, 1), "aborted")
 }
 
 // Who is down with what it has promised is waited for.
@@ -116,12 +116,12 @@ func TestOutcomeSurvives(t *testing.T) {
 	n := newNet(t).keep()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
+	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.standing[coordinator], n.standing[2], n.missing = Gone, Down, true
 	one := n.restart(1)
 	n.tick(2 * keptAfter) // the other one takes long
 	n.tick(keptAfter)
-	n.expect("a late abort", n.end(one, engine.OrderAbort, 1), "committed")
+	n.expect("a late abort", n.end(one, engine.RequestAbort, 1), "committed")
 	two := n.restart(2)
 	n.missing = false
 	n.ticks()
@@ -142,7 +142,7 @@ func TestOutcomeSurvivesTheClock(t *testing.T) {
 		n := newNet(t).keep()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4)
-		n.expect("commit", n.end(1, engine.OrderCommit, 1), "committed")
+		n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 		if n.standing[coordinator] = Gone; restarts {
 			n.restart(1)
 		}
@@ -164,7 +164,7 @@ func TestYesBindsTheHeir(t *testing.T) {
 	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
 	n.standing[coordinator] = Up
 	one := n.restart(1)
-	n.expect("abort", n.end(one, engine.OrderAbort, 1), "")
+	n.expect("abort", n.end(one, engine.RequestAbort, 1), "")
 	n.ticks()
 	n.did(one, "commit 3")
 }
@@ -195,7 +195,7 @@ func TestOutcomeBeforeTheFirstTick(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.end(1, engine.OrderCommit, 1)
+	n.end(1, engine.RequestCommit, 1)
 	n.standing[coordinator] = Gone
 	n.nodes[1].Tick(n.now)
 	n.ticks()

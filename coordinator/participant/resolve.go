@@ -65,7 +65,7 @@ func (s *stripe) know(n *Participants, p *participant, era uint32) {
 
 // refuse sees to it that an attempt, and none before it, is ever done here. It returns the
 // participant that is to be ended for that, if there is one.
-func (s *stripe) refuse(n *Participants, o *engine.Order, pinned bool) (before *participant) {
+func (s *stripe) refuse(n *Participants, o *engine.SagaRequest, pinned bool) (before *participant) {
 	p := s.live[o.Saga]
 	if p != nil && !p.ended() {
 		before = p
@@ -81,18 +81,18 @@ func (s *stripe) refuse(n *Participants, o *engine.Order, pinned bool) (before *
 }
 
 // asked answers another participant of a saga whose coordinator does not answer it.
-func (n *Participants) asked(s *stripe, o *engine.Order) {
-	vote := engine.Order{Kind: engine.OrderNo, Saga: o.Saga, Attempt: o.Attempt, From: n.host.Self()}
+func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
+	vote := engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: o.Saga, Attempt: o.Attempt, From: n.host.Self()}
 	var before *participant
 	s.mu.Lock()
 	switch p := s.find(o); {
 	case p != nil && p.attempt > o.Attempt:
 	case p != nil && p.attempt == o.Attempt && p.ended():
 		if p.state == committed { // so all were prepared, and nobody else need be asked
-			vote.Kind, vote.Quiet, vote.Keep = engine.OrderCommit, true, true
+			vote.Kind, vote.Quiet, vote.Keep = engine.RequestCommit, true, true
 		}
 	case p != nil && p.attempt == o.Attempt && p.state == ran && p.prepared:
-		p.bound, vote.Kind = true, engine.OrderYes
+		p.bound, vote.Kind = true, engine.RequestVoteYes
 	case p != nil && p.attempt == o.Attempt && p.confirming(): // the other one asks again
 		s.mu.Unlock()
 		return
@@ -109,20 +109,20 @@ func (n *Participants) asked(s *stripe, o *engine.Order) {
 }
 
 // voted takes the answer of another participant.
-func (n *Participants) voted(s *stripe, o *engine.Order) {
+func (n *Participants) voted(s *stripe, o *engine.SagaRequest) {
 	s.mu.Lock()
 	p := s.live[o.Saga]
 	if p == nil || p.attempt != o.Attempt || p.ended() || !p.bound {
 		s.mu.Unlock()
 		return
 	}
-	if o.Kind == engine.OrderYes {
+	if o.Kind == engine.RequestVoteYes {
 		p.undecided = slices.DeleteFunc(p.undecided, func(q directory.IncarnationID) bool {
 			heir, _ := n.host.Heir(q)
 			return q == o.From || heir == o.From
 		})
 	}
-	how, decided := p.decide(o.Kind == engine.OrderNo)
+	how, decided := p.decide(o.Kind == engine.RequestVoteNo)
 	if decided {
 		s.finish(n, p, p.state, true)
 	}
@@ -261,7 +261,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	if decided {
 		s.finish(n, p, p.state, true)
 	}
-	ask, o := slices.Clone(p.undecided), engine.Order{Kind: engine.OrderAsk, Saga: p.saga, Attempt: p.attempt, From: self}
+	ask, o := slices.Clone(p.undecided), engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
 	var doubt []engine.Work
 	if cut := n.anyIs(Cut, ask); !decided && (cut || n.anyIs(Down, ask)) {
 		if cut { // it has been waited for already

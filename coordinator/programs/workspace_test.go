@@ -28,8 +28,8 @@ type courier struct {
 	reply        string
 }
 
-func (d *courier) Order(_ directory.Number, _ directory.IncarnationID, o *engine.Order) *engine.Answer {
-	kind, steps := map[engine.OrderKind]string{engine.OrderRun: "run", engine.OrderCommit: "commit", engine.OrderAbort: "abort"}[o.Kind], 0
+func (d *courier) SendRequest(_ directory.Number, _ directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Prepare) > 0 {
 		kind = "prepare"
 	}
@@ -56,7 +56,7 @@ func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len
 func (d *courier) Tell(a *engine.Answer) { d.Answer(a) }
 
 // Ask implements participant.Host.
-func (d *courier) Ask(directory.IncarnationID, *engine.Order) { panic("nobody is to be asked") }
+func (d *courier) Ask(directory.IncarnationID, *engine.SagaRequest) { panic("nobody is to be asked") }
 
 // Standing implements participant.Host.
 func (d *courier) Standing(directory.IncarnationID) participant.Standing { return participant.Up }

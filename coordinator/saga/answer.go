@@ -35,26 +35,26 @@ func (c *Coordinator) take(i int, a *engine.Answer) {
 	l := &c.links[i]
 	switch a.Kind {
 	case engine.AnswerWaits:
-		l.stuck = l.waiting && l.kind == engine.OrderRun
+		l.stuck = l.waiting && l.kind == engine.RequestRun
 	case engine.AnswerRan:
-		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			l.wrote, c.errs = l.wrote || a.Wrote, c.errs+a.Errs
 			l.out, l.ends = c.keep(a)
 		}
 	case engine.AnswerFailed:
-		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.stepFailed()
 		}
 	case engine.AnswerElsewhere:
-		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.moved, c.over = true, true
 		}
 	case engine.AnswerDoubt:
-		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.failure, c.over = ErrDown, true
 		}
 	case engine.AnswerTooLarge:
-		if a.Round == l.round && c.settle(l, engine.OrderRun) {
+		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.exceeded()
 		}
 	case engine.AnswerAborted:
@@ -79,7 +79,7 @@ func (c *Coordinator) stepFailed() {
 
 // settle ends the waiting for an answer to an order of this kind; false if
 // nobody waits for it.
-func (c *Coordinator) settle(l *link, kind engine.OrderKind) bool {
+func (c *Coordinator) settle(l *link, kind engine.RequestKind) bool {
 	if !l.waiting || l.kind != kind {
 		return false
 	}
@@ -120,7 +120,7 @@ func (c *Coordinator) keepFor(away *link) {
 		c.kept = true
 		for i := range c.links {
 			if l := &c.links[i]; l != away && l.reached {
-				c.sendEnd(i, engine.OrderCommit)
+				c.sendEnd(i, engine.RequestCommit)
 			}
 		}
 	}
@@ -135,9 +135,9 @@ func (c *Coordinator) RetainOutcome() {
 	for i := range c.links {
 		func() {
 			defer func() { _ = recover() }()
-			o := c.head(engine.OrderCommit)
+			o := c.head(engine.RequestCommit)
 			o.Keep = true
-			c.port.Order(c.links[i].to, c.links[i].incarnation, o)
+			c.port.SendRequest(c.links[i].to, c.links[i].incarnation, o)
 		}()
 	}
 }
@@ -150,7 +150,7 @@ func (c *Coordinator) abortedAt(l *link) {
 		c.over = true
 		return
 	}
-	if c.phase == aborting && c.settle(l, engine.OrderAbort) && c.refused && c.failure != "" {
+	if c.phase == aborting && c.settle(l, engine.RequestAbort) && c.refused && c.failure != "" {
 		c.fail(c.failure)
 	}
 }
@@ -161,14 +161,14 @@ func (c *Coordinator) abortedAt(l *link) {
 func (c *Coordinator) committedAt(l *link, kept bool) {
 	if c.phase == committing {
 		if kept || !c.kept {
-			c.settle(l, engine.OrderCommit)
+			c.settle(l, engine.RequestCommit)
 		}
 		return
 	}
 	c.run.stop()
 	c.fail(ErrUnknown) // what it has answered is not known
 	c.phase.to(committing)
-	c.tell(engine.OrderCommit)
+	c.tell(engine.RequestCommit)
 }
 
 // fail answers the client with an error.
@@ -204,7 +204,7 @@ func (c *Coordinator) abort() {
 			c.waiting--
 		}
 		if l.reached && (!voting || l.to != c.where.Self) {
-			c.sendEnd(i, engine.OrderAbort)
+			c.sendEnd(i, engine.RequestAbort)
 		}
 	}
 }
@@ -218,12 +218,12 @@ func (c *Coordinator) voting() bool {
 func (c *Coordinator) aborted() {
 	if i := c.links.unaborted(c.where.Self); i >= 0 {
 		if !c.voting() || !c.links.promised(c.env.directory()) {
-			c.sendEnd(i, engine.OrderAbort)
+			c.sendEnd(i, engine.RequestAbort)
 			return
 		}
 		// All others went down or are cut off that were asked to prepare, and some may be back with what they have promised. Until
 		// then the participant on this node keeps its keys.
-		c.port.Order(c.links[i].to, c.links[i].incarnation, c.head(engine.OrderResolve))
+		c.port.SendRequest(c.links[i].to, c.links[i].incarnation, c.head(engine.RequestResolve))
 	}
 	switch {
 	case c.voting(): // all that were asked have gone down or are cut off: they may have committed before
@@ -280,7 +280,7 @@ func (c *Coordinator) Fail() {
 		c.failure, c.over = ErrUndone, true
 	case c.phase == committing:
 		c.reply()
-		c.tell(engine.OrderCommit)
+		c.tell(engine.RequestCommit)
 	case c.phase == aborting:
 		c.abort()
 	}

@@ -14,7 +14,7 @@ type Port interface {
 	// Order sends an order to the participant at a member's process, and keeps nothing of it.
 	// It returns the answer if that is known at once, as it is where the participant is on
 	// this node and need not wait, or where there is no way to it.
-	Order(to directory.Number, p directory.IncarnationID, o *engine.Order) *engine.Answer
+	SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer
 	// Post runs f where the call's Local lives and then calls Posted.
 	Post(f func())
 	// Blocked tells that f, which is being posted, makes the client wait: from
@@ -158,7 +158,7 @@ func (c *Coordinator) proceed() {
 		}
 		if c.phase == aborting && c.refused { // the participant here must not say yes to one that missed the no
 			if i := c.links.unaborted(c.where.Self); i >= 0 {
-				c.sendEnd(i, engine.OrderAbort)
+				c.sendEnd(i, engine.RequestAbort)
 			}
 		}
 		if c.kept && !c.links.awaits() { // each has said that it keeps the outcome, or hears of no later era before
@@ -281,12 +281,12 @@ func (c *Coordinator) askToPrepare() bool {
 // as it must wait until what this node has changed is in its log.
 func (c *Coordinator) commit() {
 	c.phase.to(committing)
-	c.tell(engine.OrderCommit)
+	c.tell(engine.RequestCommit)
 	c.reply()
 }
 
 // tell tells all participants how the saga ends.
-func (c *Coordinator) tell(how engine.OrderKind) {
+func (c *Coordinator) tell(how engine.RequestKind) {
 	c.enter()
 	for i := range c.links {
 		if c.links[i].reached {
@@ -300,9 +300,9 @@ func (c *Coordinator) tell(how engine.OrderKind) {
 func (c *Coordinator) release() {
 	for i := range c.links {
 		l := &c.links[i]
-		o := c.head(engine.OrderCommit)
+		o := c.head(engine.RequestCommit)
 		o.Quiet = true
-		c.port.Order(l.to, l.incarnation, o)
+		c.port.SendRequest(l.to, l.incarnation, o)
 	}
 	c.phase.to(ended)
 }

@@ -13,12 +13,12 @@ type link struct {
 	incarnation directory.IncarnationID
 	owed        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
 	round       uint32
-	kind        engine.OrderKind // of the last order
-	reached     bool             // one may have arrived
-	voted       bool             // it was asked to prepare
-	waiting     bool             // it is not answered yet
-	quiet       bool             // since the last tick nothing was sent
-	stuck       bool             // it waits for locks
+	kind        engine.RequestKind // of the last order
+	reached     bool               // one may have arrived
+	voted       bool               // it was asked to prepare
+	waiting     bool               // it is not answered yet
+	quiet       bool               // since the last tick nothing was sent
+	stuck       bool               // it waits for locks
 	wrote       bool
 	sent        bool // steps were sent to it, rather than refused by this node
 	lost        bool // it became unreachable before the attempt was decided
@@ -83,7 +83,7 @@ func (l *link) pay(e *Env, era uint32) {
 // memory is used again by the coordinator's next call.
 type memory struct {
 	planned run
-	order   engine.Order
+	request engine.SagaRequest
 	work    []int32 // by shard: its place in the order's Work, from 1 on
 	starts  []int32 // by that place: how many replies come before
 	replies []byte  // of this round
@@ -104,7 +104,7 @@ func (m *memory) keep(a *engine.Answer) (out []byte, ends []int) {
 
 // unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
 func (list links) unaborted(to directory.Number) int {
-	if i := list.at(to); i >= 0 && list[i].reached && list[i].kind != engine.OrderAbort {
+	if i := list.at(to); i >= 0 && list[i].reached && list[i].kind != engine.RequestAbort {
 		return i
 	}
 	return -1

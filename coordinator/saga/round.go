@@ -115,8 +115,8 @@ func (c *Coordinator) sendRun(i int, vote bool) {
 }
 
 // part returns the order with a participant's part of the round.
-func (c *Coordinator) part(i int, vote bool) *engine.Order {
-	o, l := c.head(engine.OrderRun), &c.links[i]
+func (c *Coordinator) part(i int, vote bool) *engine.SagaRequest {
+	o, l := c.head(engine.RequestRun), &c.links[i]
 	o.Round, o.Proto, o.Shares, o.Mute = l.round, reply.RESP2, c.shares, c.to == nil
 	if o.Allowance = c.allowance(); c.to != nil {
 		o.Proto = c.to.Proto
@@ -147,7 +147,7 @@ func (c *Coordinator) part(i int, vote bool) *engine.Order {
 }
 
 // workOn returns the order's work for a shard.
-func (c *Coordinator) workOn(o *engine.Order, shard int) *engine.Work {
+func (c *Coordinator) workOn(o *engine.SagaRequest, shard int) *engine.Work {
 	if at := c.work[shard]; at > 0 {
 		return &o.Work[at-1]
 	}
@@ -173,7 +173,7 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 }
 
 // lockKnown adds the locks of known keys that no step names.
-func (c *Coordinator) lockKnown(o *engine.Order, i int) {
+func (c *Coordinator) lockKnown(o *engine.SagaRequest, i int) {
 	c.whole.each(func(shard int) {
 		if c.link(shard) == i {
 			w := c.workOn(o, shard)
@@ -196,7 +196,7 @@ func (c *Coordinator) lockKnown(o *engine.Order, i int) {
 }
 
 // number makes the places of replies, which were counted by shard, count for the participant.
-func (c *Coordinator) number(o *engine.Order, i int) {
+func (c *Coordinator) number(o *engine.SagaRequest, i int) {
 	c.starts = append(c.starts[:0], 0)
 	for n := range o.Work {
 		c.starts = append(c.starts, c.starts[n]+int32(len(o.Work[n].Steps)))
@@ -247,13 +247,13 @@ func (c *Coordinator) deliver() (complete bool) {
 }
 
 // head returns an empty order, whose memory is the coordinator's.
-func (c *Coordinator) head(kind engine.OrderKind) *engine.Order {
+func (c *Coordinator) head(kind engine.RequestKind) *engine.SagaRequest {
 	era := c.era
 	if !c.ending && !c.kept {
 		era = c.env.Eras.Now()
 	}
-	o := &c.order
-	*o = engine.Order{
+	o := &c.request
+	*o = engine.SagaRequest{
 		Kind: kind, Saga: c.id, Attempt: c.attempt, Era: era, Now: c.call.Now,
 		Work: o.Work[:0], Prepare: o.Prepare[:0],
 	}
@@ -261,14 +261,14 @@ func (c *Coordinator) head(kind engine.OrderKind) *engine.Order {
 }
 
 // sendEnd tells a participant how the saga ends.
-func (c *Coordinator) sendEnd(i int, kind engine.OrderKind) {
+func (c *Coordinator) sendEnd(i int, kind engine.RequestKind) {
 	o := c.head(kind)
-	o.Again = kind == engine.OrderAbort && c.failure == ""
-	o.Keep = kind == engine.OrderCommit && c.kept
+	o.Again = kind == engine.RequestAbort && c.failure == ""
+	o.Keep = kind == engine.RequestCommit && c.kept
 	c.dispatch(i, o)
 }
 
-func (c *Coordinator) dispatch(i int, o *engine.Order) {
+func (c *Coordinator) dispatch(i int, o *engine.SagaRequest) {
 	l := &c.links[i]
 	if !l.waiting {
 		l.waiting = true
@@ -277,10 +277,10 @@ func (c *Coordinator) dispatch(i int, o *engine.Order) {
 	l.kind, l.quiet, l.stuck = o.Kind, false, false
 	before := l.reached
 	l.reached = true // also if this panics
-	if a := c.port.Order(l.to, l.incarnation, o); a != nil {
+	if a := c.port.SendRequest(l.to, l.incarnation, o); a != nil {
 		l.reached = before || a.Kind < engine.AnswerLost
 		c.take(i, a)
-	} else if o.Kind == engine.OrderRun {
+	} else if o.Kind == engine.RequestRun {
 		l.sent = true
 	}
 }
@@ -288,7 +288,7 @@ func (c *Coordinator) dispatch(i int, o *engine.Order) {
 // repeat sends the last order of a participant again.
 func (c *Coordinator) repeat(i int) {
 	l := &c.links[i]
-	if l.kind == engine.OrderRun {
+	if l.kind == engine.RequestRun {
 		c.dispatch(i, c.part(i, l.voted))
 		return
 	}

@@ -21,15 +21,15 @@ const maxUnseen = 5_000_000
 // debugger is one session of debugging. It is the script's Caller too.
 type debugger struct {
 	*Log
-	m       *vm
-	req     *Request // as the user gave it
-	console Console
-	source  []string
-	breaks  []int   // lines
-	frames  []frame // by depth in the stack, as of the statement that each is at
-	step    bool    // it stops at the next line, and shows calls of commands until then
-	asked   bool    // redis.breakpoint was called
-	unseen  int     // statements since the last stop
+	m              *vm
+	req            *Request // as the user gave it
+	console        Console
+	source         []string
+	breaks         []int   // lines
+	frames         []frame // by depth in the stack, as of the statement that each is at
+	step           bool    // it stops at the next line, and shows calls of commands until then
+	breakRequested bool    // redis.breakpoint was called
+	unseen         int     // statements since the last stop
 }
 
 // frame is a running function.
@@ -95,7 +95,7 @@ func (d *debugger) statement(L *lua.LState) {
 	sameLine := before.line == at.line && before.stop < d.here().stop
 	reason := ""
 	switch d.unseen++; {
-	case d.asked:
+	case d.breakRequested:
 		reason = "redis.breakpoint() called"
 	case d.unseen > maxUnseen:
 		reason = "timeout reached, infinite loop?"
@@ -108,7 +108,7 @@ func (d *debugger) statement(L *lua.LState) {
 	default:
 		return
 	}
-	d.step, d.asked, d.unseen = false, false, 0
+	d.step, d.breakRequested, d.unseen = false, false, 0
 	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", at.line, reason))
 	d.showLine(at.line)
 	if aborted := d.converse(); d.m.ended != nil {
@@ -179,7 +179,7 @@ func (m *vm) debugFunctions() (breakpoint, debug lua.LGFunction) {
 	breakpoint = func(L *lua.LState) int {
 		d := m.activeDebugger()
 		if d != nil {
-			d.asked = true
+			d.breakRequested = true
 		}
 		L.Push(lua.LBool(d != nil))
 		return 1

@@ -201,7 +201,7 @@ const catalogWait = 15 * time.Second
 
 // await answers with what ask returns, and lets the client wait until then. The reply is about the cluster, and does not wait
 // for the node's log: when the partners are gone that is never safe, and an operator must be answered just then.
-func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (func(*reply.Writer), error)) {
+func await(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)
 		return
@@ -210,7 +210,7 @@ func await(s *session.Session, r *session.LocalCall, ask func(context.Context) (
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), catalogWait)
 		defer cancel()
-		write, err := ask(ctx)
+		write, err := request(ctx)
 		if err != nil {
 			write = func(w *reply.Writer) { w.Error(plain(s.Server, err)) }
 		}

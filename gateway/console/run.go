@@ -23,7 +23,7 @@ const (
 )
 
 // order is a command that the page sends. It runs as a client's would, so it can do what a client can do.
-type order struct {
+type runRequest struct {
 	Line  string   `json:"line"`  // as a person types it
 	Words []string `json:"words"` // or as words
 	DB    int      `json:"db"`
@@ -45,7 +45,7 @@ type outcome struct {
 
 // run runs one command. Without being unlocked it runs only what changes nothing.
 func (c *Console) run(w http.ResponseWriter, r *http.Request) {
-	o := order{user: userOf(r), remote: r.RemoteAddr}
+	o := runRequest{user: userOf(r), remote: r.RemoteAddr}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&o); err != nil {
 		http.Error(w, "this is no command", http.StatusBadRequest)
 		return
@@ -68,7 +68,7 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request) {
 
 func failed(text string) outcome { return outcome{Text: text, Failed: true} }
 
-func (c *Console) carryOut(o *order) outcome {
+func (c *Console) carryOut(o *runRequest) outcome {
 	args := make([][]byte, len(o.Words))
 	for i, word := range o.Words {
 		args[i] = []byte(word)
@@ -127,7 +127,7 @@ func forLog(info *command.Info, args [][]byte) string {
 }
 
 // flush deletes all keys only if the cluster's name is there as the last word: nobody types that by accident.
-func (c *Console) flush(o *order, info *command.Info, args [][]byte) outcome {
+func (c *Console) flush(o *runRequest, info *command.Info, args [][]byte) outcome {
 	d := c.cfg.Server.Env.Where.Load()
 	name := cmp.Or(d.Cluster, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
@@ -139,7 +139,7 @@ func (c *Console) flush(o *order, info *command.Info, args [][]byte) outcome {
 }
 
 // ask sends the command to this node, as a client that is logged in as the order's user.
-func (c *Console) ask(o *order, args [][]byte) outcome {
+func (c *Console) ask(o *runRequest, args [][]byte) outcome {
 	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(o.user, o.remote))
 	if err != nil {
 		return failed("This node does not take connections: " + err.Error())

@@ -97,7 +97,7 @@ func (x *Exporter) Acknowledged() (count func() int) {
 	var asked []func() bool
 	for _, r := range x.attached() {
 		if r.acks {
-			asked = append(asked, r.stream.askForAck())
+			asked = append(asked, r.stream.requestAck())
 		}
 	}
 	return func() (n int) {

@@ -136,7 +136,7 @@ func (s *stream) acknowledge(offset int64, confirmed bool) {
 }
 
 // askForAck asks the replica to acknowledge all that the nodes' feeds have now. The result tells whether it has.
-func (s *stream) askForAck() (has func() bool) {
+func (s *stream) requestAck() (has func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	round := s.rounds.Load() + 1

@@ -155,9 +155,9 @@ func (l *link) follow(s *server, in io.Reader) error {
 	if err := l.turn(l, nil); err != nil {
 		return err
 	}
-	asked := false
+	ackRequested := false
 	wants := func(name []byte) (bool, error) {
-		asked = asked || engine.IsWord(name, "REPLCONF")
+		ackRequested = ackRequested || engine.IsWord(name, "REPLCONF")
 		return l.wants(name)
 	}
 	r := &batches{in: in, observe: l.job.topology.observe, wants: wants, missingDB: &l.to.missingDB}
@@ -166,8 +166,8 @@ func (l *link) follow(s *server, in io.Reader) error {
 		if err := cmp.Or(l.apply(b), err); err != nil {
 			return err
 		}
-		if asked {
-			asked, _ = false, ack() // the next read fails too
+		if ackRequested {
+			ackRequested, _ = false, ack() // the next read fails too
 		}
 	}
 }

@@ -145,7 +145,7 @@ func (b *backlog) all() []piece {
 // start begins to give the log to the partner: from where that is, if it has come so far by an earlier link, and the rest is still
 // there. Else it gets the log from now on, or with lent all that is there: it has what its shards had when it lent them.
 func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent bool) (resumed, lapsed bool, err error) {
-	has, err := l.askNumber(ctx, frameWhere)
+	has, err := l.requestUint64(ctx, frameWhere)
 	if err != nil {
 		return false, false, errors.Join(err, l.why())
 	}

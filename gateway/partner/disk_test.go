@@ -224,7 +224,7 @@ func TestHandedIsNotReplaced(t *testing.T) {
 	p.partner.tidy(p.where.Load())
 	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.where.Load().Epoch} {
-		if got, err := l.askNumber(t.Context(), frameFollowed); got != want || err != nil {
+		if got, err := l.requestUint64(t.Context(), frameFollowed); got != want || err != nil {
 			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
 		}
 		secured.Store(true)

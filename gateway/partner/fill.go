@@ -18,7 +18,7 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
 		layout, opened := o.p.o.Where.Load().Layout(), o.opened()
 		o.p.o.Log.Pass()
-		b, err := l.ask(ctx, frameAsk)
+		b, err := l.request(ctx, frameAsk)
 		if err != nil {
 			return has{}, err
 		}

@@ -158,7 +158,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 // handed over to it, and must not be replaced or freed.
 func followed(ctx context.Context, o *remoteReplica, l *link) error {
 	for d := o.p.o.Where.Load(); ; sleep(ctx, lookAgain) {
-		if epoch, err := l.askNumber(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
+		if epoch, err := l.requestUint64(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
 			return err
 		}
 	}
@@ -169,7 +169,7 @@ func followed(ctx context.Context, o *remoteReplica, l *link) error {
 func saved(ctx context.Context, o *remoteReplica, l *link, wanted func() bool) error {
 	for wanted() {
 		asking, cancel := context.WithTimeoutCause(ctx, flushFor, errSilent)
-		left, err := l.askNumber(asking, frameUnsaved)
+		left, err := l.requestUint64(asking, frameUnsaved)
 		if cancel(); err != nil || left == 0 {
 			return err
 		}
@@ -199,7 +199,7 @@ func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Ke
 	defer cancel()
 	position := o.p.o.Log.Last()
 	o.p.o.Log.Pass()
-	b, err := l.ask(ctx, frameAsk)
+	b, err := l.request(ctx, frameAsk)
 	if err != nil {
 		return err
 	}

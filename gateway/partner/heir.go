@@ -103,14 +103,14 @@ type holder struct {
 }
 
 // Ask implements takeover.Link.
-func (h holder) Ask(s *takeover.Share, inherit bool) (answer takeover.Share, ok bool) {
+func (h holder) Request(s *takeover.Share, inherit bool) (answer takeover.Share, ok bool) {
 	defer time.AfterFunc(shareFor, func() { h.l.fail(errSilent) }).Stop()
 	kind := byte(frameTail)
 	if inherit {
 		kind = frameInherit
 	}
 	b, _ := json.Marshal(s) // numbers and bytes never fail
-	b, err := h.l.ask(h.p.ctx, append([]byte{kind}, b...)...)
+	b, err := h.l.request(h.p.ctx, append([]byte{kind}, b...)...)
 	ok = err == nil && json.Unmarshal(b, &answer) == nil
 	return answer, ok
 }

@@ -51,7 +51,7 @@ func newTrio(t *testing.T, behind int) *trio {
 	links[behind].log.Close()
 	r.work(1000)
 	for _, l := range links {
-		if _, err := l.ask(t.Context(), frameAsk); err != nil {
+		if _, err := l.request(t.Context(), frameAsk); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -106,7 +106,7 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	l := connect(t, 1, log, r.partner)
 	log.Remind(id)
 	log.Pass()
-	if _, err := l.ask(t.Context(), frameAsk); err != nil {
+	if _, err := l.request(t.Context(), frameAsk); err != nil {
 		t.Fatal(err)
 	}
 	connect(t, 2, changelog.New(), r.partner)

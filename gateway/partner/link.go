@@ -68,9 +68,9 @@ var (
 
 // link is the owner's side of a connection to a partner.
 type link struct {
-	sock   netloop.Wire
-	log    *changelog.Reader
-	asking sync.Mutex // held from a question until its answer
+	sock      netloop.Wire
+	log       *changelog.Reader
+	requestMu sync.Mutex // held from a question until its answer
 
 	mu    sync.Mutex
 	room  sync.Cond // less waits to be sent, or the link is over
@@ -377,8 +377,8 @@ func (l *link) why() error {
 }
 
 // askNumber is ask for an answer of 8 bytes.
-func (l *link) askNumber(ctx context.Context, frame byte) (uint64, error) {
-	b, err := l.ask(ctx, frame)
+func (l *link) requestUint64(ctx context.Context, frame byte) (uint64, error) {
+	b, err := l.request(ctx, frame)
 	switch {
 	case err != nil:
 		return 0, err
@@ -389,9 +389,9 @@ func (l *link) askNumber(ctx context.Context, frame byte) (uint64, error) {
 }
 
 // ask sends a frame and returns the answer. If ctx ends first, or a partner that output waits for is silent, the link is of no use any more.
-func (l *link) ask(ctx context.Context, frame ...byte) ([]byte, error) {
-	l.asking.Lock()
-	defer l.asking.Unlock()
+func (l *link) request(ctx context.Context, frame ...byte) ([]byte, error) {
+	l.requestMu.Lock()
+	defer l.requestMu.Unlock()
 	l.Add(frame)
 	select {
 	case b := <-l.asked:

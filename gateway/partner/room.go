@@ -98,7 +98,7 @@ func fits(ctx context.Context, o *remoteReplica, l *link, shards []*shard.Handle
 	if margin {
 		need += need / 8
 	}
-	spare, err := l.askNumber(ctx, frameRoom)
+	spare, err := l.requestUint64(ctx, frameRoom)
 	if err == nil && need > int64(spare) {
 		return errFull
 	}
@@ -136,6 +136,6 @@ func (o *remoteReplica) warnFull() {
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
 func free(ctx context.Context, o *remoteReplica, l *link) {
 	if o.warnFull(); followed(ctx, o, l) == nil {
-		_, _ = l.ask(ctx, frameFree)
+		_, _ = l.request(ctx, frameFree)
 	}
 }

@@ -77,9 +77,9 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 	p.owner.Follow(&d)
 	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	p.until("it is asked", func() bool {
-		idle := l.asking.TryLock()
+		idle := l.requestMu.TryLock()
 		if idle {
-			l.asking.Unlock()
+			l.requestMu.Unlock()
 		}
 		return !idle
 	})

@@ -2,7 +2,7 @@ package peer
 
 // asked are the requests of a stream that are in flight, in the order in which they were sent. It is a
 // ring, as most answers arrive in that order.
-type asked struct {
+type requestRing struct {
 	ring  []question // a power of two
 	first uint64     // identity of the oldest
 	next  uint64     // identity of the next
@@ -19,9 +19,9 @@ const firstRing = 64
 // maxAsked is how many requests may be in flight on one stream.
 const maxAsked = 1 << 16
 
-func (a *asked) len() int { return int(a.next - a.first) }
+func (a *requestRing) len() int { return int(a.next - a.first) }
 
-func (a *asked) add(asker Asker, ticket uint64) (id uint64) {
+func (a *requestRing) add(asker Asker, ticket uint64) (id uint64) {
 	if a.len() == len(a.ring) {
 		grown := make([]question, max(firstRing, 2*len(a.ring)))
 		for i := a.first; i != a.next; i++ {
@@ -36,7 +36,7 @@ func (a *asked) add(asker Asker, ticket uint64) (id uint64) {
 }
 
 // take removes a question; false if there is none with this identity.
-func (a *asked) take(id uint64) (question, bool) {
+func (a *requestRing) take(id uint64) (question, bool) {
 	if id-a.first >= a.next-a.first {
 		return question{}, false
 	}
@@ -56,7 +56,7 @@ type open struct {
 }
 
 // all removes and returns all questions, the oldest first.
-func (a *asked) all() (left []open) {
+func (a *requestRing) all() (left []open) {
 	for ; a.first != a.next; a.first++ {
 		if q := a.ring[a.first%uint64(len(a.ring))]; q.asker != nil {
 			left = append(left, open{q, a.first})

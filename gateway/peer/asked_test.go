@@ -10,7 +10,7 @@ import (
 // which answers come.
 func TestAskedIsAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var a asked
+		var a requestRing
 		open := map[uint64]uint64{} // tickets by identity
 		var order []uint64          // identities, the oldest first
 		asker := &asking{}
@@ -64,7 +64,7 @@ func TestAskedIsAMap(t *testing.T) {
 	})
 }
 
-func take(t *rapid.T, a *asked, open map[uint64]uint64, id uint64) {
+func take(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
 	ticket, want := open[id]
 	q, ok := a.take(id)
 	if ok != want || ok && q.ticket != ticket {
@@ -74,7 +74,7 @@ func take(t *rapid.T, a *asked, open map[uint64]uint64, id uint64) {
 }
 
 func TestAskedAllocatesNothing(t *testing.T) {
-	var a asked
+	var a requestRing
 	asker := &asking{}
 	for range firstRing {
 		a.add(asker, 1)

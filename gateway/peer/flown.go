@@ -23,7 +23,7 @@ const maxFlown = 1 << 20
 const maxSpareBatches = 8
 
 // keep takes frames that were sent, and returns a buffer for the next ones.
-func (f *flown) keep(frames []byte, a *asked) []byte {
+func (f *flown) keep(frames []byte, a *requestRing) []byte {
 	over := 0
 	for ; over < len(f.batches) && (f.batches[over].next <= a.first || f.bytes > maxFlown); over++ {
 		b := f.batches[over].frames

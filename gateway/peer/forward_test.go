@@ -335,7 +335,7 @@ func TestBadAnswers(t *testing.T) {
 		"a refusal of nothing":     encode(kindRefused, 1, []byte{0}),
 		"a refusal without turn":   encode(kindRefused, 0, nil),
 		"a request":                encode(kindRequest, 1, []byte{0}),
-		"an order":                 encode(kindOrder, 1, []byte{0}),
+		"an order":                 encode(kindSagaRequest, 1, []byte{0}),
 		"a hello":                  encode(kindHello, 1, nil),
 		"a second welcome":         welcome(nil, nil),
 		"an answer that is cut":    encode(kindAnswer, 0, ran[:len(ran)-1]),

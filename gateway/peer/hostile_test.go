@@ -30,16 +30,16 @@ func TestHostileFrames(t *testing.T) {
 	n := nodes[0]
 	get := n.request(5, "GET", key(0, 1))
 	set := n.request(5, "SET", key(0, 2), "x")
-	order := &engine.Order{
-		Kind: engine.OrderRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2,
+	order := &engine.SagaRequest{
+		Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2,
 		Work: []engine.Work{{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(key(0, 1))}}}}},
 	}
-	abort := &engine.Order{Kind: engine.OrderAbort, Saga: order.Saga, Attempt: 1}
+	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: order.Saga, Attempt: 1}
 	gone := leaving{shard: 0, saga: 5, key: []byte(key(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
-		encode(kindOrder, 0, wire.AppendOrder(nil, order)), encode(kindOrder, 0, wire.AppendOrder(nil, abort)),
+		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)), encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindRemoveWaiter, 0, gone.append(nil)), encode(kindUnwatch, 0, gone.append(nil)),
 		encode(kindTell, 1<<laneBits, []byte{'x'}), encode(kindAsk, 1, []byte{'x'}),
 		encode(kindAnswer, 0, wire.AppendAnswer(nil, &engine.Answer{Kind: engine.AnswerAborted, Saga: 9, Attempt: 1})),
@@ -83,8 +83,8 @@ func TestMisplacedOrders(t *testing.T) {
 	here, elsewhere := []byte(key(0, 1)), []byte(key(2, 1))
 	run := func(w engine.Work) []byte {
 		w.Epoch = 5
-		o := &engine.Order{Kind: engine.OrderRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2, Work: []engine.Work{w}}
-		return encode(kindOrder, 0, wire.AppendOrder(nil, o))
+		o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2, Work: []engine.Work{w}}
+		return encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, o))
 	}
 	step := func(s engine.SagaStep) []byte { return run(engine.Work{Steps: []engine.SagaStep{s}}) }
 	lock := func(l engine.Lock, name []byte) []byte {

@@ -55,8 +55,8 @@ func (l *leaving) apply(k kind) shard.Func {
 }
 
 // Order implements coordinator.Peers.
-func (n *Net) Order(to directory.Number, o *engine.Order) bool {
-	return n.send(to, uint64(o.Saga)>>sagaSpread, kindOrder, wire.AppendOrder(nil, o))
+func (n *Net) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+	return n.send(to, uint64(o.Saga)>>sagaSpread, kindSagaRequest, wire.AppendSagaRequest(nil, o))
 }
 
 // Answer implements coordinator.Peers.

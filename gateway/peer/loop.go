@@ -68,16 +68,16 @@ func (l *Loop) stream(to directory.Number) *stream {
 // Forward sends a request to the node that has its shard. conn is the connection that waits for the reply.
 // It is false if nothing was sent, as there is no stream or the peer is too slow.
 func (l *Loop) Forward(to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
-	return l.ask(kindRequest, to, r, conn, asker, ticket)
+	return l.sendRequest(kindRequest, to, r, conn, asker, ticket)
 }
 
 // Call is Forward for a command on several keys that are all on that node. The node also refuses it if it
 // cannot run it at once.
 func (l *Loop) Call(to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
-	return l.ask(kindCall, to, r, conn, asker, ticket)
+	return l.sendRequest(kindCall, to, r, conn, asker, ticket)
 }
 
-func (l *Loop) ask(k kind, to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
+func (l *Loop) sendRequest(k kind, to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
 	s := l.stream(to)
 	switch {
 	case s == nil:
@@ -87,7 +87,7 @@ func (l *Loop) ask(k kind, to directory.Number, r *wire.Request, conn *netloop.C
 	case s.full():
 		return false
 	}
-	out, start := s.ask(k, asker, ticket, s.generation.Load())
+	out, start := s.beginRequest(k, asker, ticket, s.generation.Load())
 	s.out = seal(wire.AppendRequest(out, r), start)
 	s.markDirty()
 	return true

@@ -8,18 +8,18 @@ import (
 
 // Order sends an order to a saga's participant at another node on the loop's own stream, so that
 // it goes out with what else the turn has gathered; false if there is none.
-func (l *Loop) Order(to directory.Number, o *engine.Order) bool {
+func (l *Loop) SendSagaRequest(to directory.Number, o *engine.SagaRequest) bool {
 	s := l.stream(to)
 	switch {
 	case s == nil:
 		return false
 	case s.loop != l:
-		return s.post(kindOrder, 0, wire.AppendOrder(nil, o))
+		return s.post(kindSagaRequest, 0, wire.AppendSagaRequest(nil, o))
 	case s.full():
 		return false
 	}
-	out, start := begin(s.out, kindOrder, 0)
-	s.out = wire.AppendOrder(out, o)
+	out, start := begin(s.out, kindSagaRequest, 0)
+	s.out = wire.AppendSagaRequest(out, o)
 	s.finish(start)
 	return true
 }

@@ -24,18 +24,18 @@ type serving struct {
 	barrier     barrier
 	rides       rides
 
-	request    wire.Request
-	prefetched prefetched
-	large      largeFrame
-	parts      parts
-	bursts     bursts
-	run        engine.Request
-	orders     wire.Orders
-	locked     *shard.Handle
-	now        int64
-	fenced     bool
-	served     uint64 // requests and orders in this turn
-	called     called
+	request      wire.Request
+	prefetched   prefetched
+	large        largeFrame
+	parts        parts
+	bursts       bursts
+	run          engine.Request
+	sagaRequests wire.SagaRequestParser
+	locked       *shard.Handle
+	now          int64
+	fenced       bool
+	served       uint64 // requests and orders in this turn
+	called       called
 }
 
 // outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.
@@ -120,12 +120,12 @@ func (s *serving) take(f *frame) error {
 	}
 	s.unlockShard() // others may take long
 	switch f.kind {
-	case kindOrder:
+	case kindSagaRequest:
 		s.served++
 		if s.fenced {
 			return nil // as if it were lost: the coordinator asks again, or learns that this node is down
 		}
-		return s.order(f.content)
+		return s.handleSagaRequest(f.content)
 	case kindCall:
 		s.served++
 		return s.call(f)
@@ -277,7 +277,7 @@ func (s *serving) rest() {
 	s.rides.alight(s.from)
 	forget(&s.request)
 	s.prefetched.end()
-	s.orders.Release()
+	s.sagaRequests.Release()
 	s.bursts.sweep(s.now)
 	if s.served > 0 {
 		s.net.served.Add(s.served)
@@ -350,18 +350,18 @@ func (s *serving) handle(e *engine.Engine, run *engine.Request, generation uint6
 
 // order carries out an order of a saga. An answer that is known at once goes back on this
 // connection.
-func (s *serving) order(content []byte) error {
-	o, err := s.orders.Parse(content, s.net.env.Table)
+func (s *serving) handleSagaRequest(content []byte) error {
+	o, err := s.sagaRequests.Parse(content, s.net.env.Table)
 	if err != nil {
 		return err
 	}
 	if !s.net.suits(o) {
 		return errFrame
 	}
-	if o.Now = s.now; o.Kind == engine.OrderRun {
+	if o.Now = s.now; o.Kind == engine.RequestRun {
 		s.net.gate(0) // makes room
 	}
-	if a := s.net.sagas.Order(o); a != nil {
+	if a := s.net.sagas.HandleRequest(o); a != nil {
 		out, start := begin(s.conn.W.Buf, kindAnswer, 0)
 		s.conn.W.Buf = wire.AppendAnswer(out, a)
 		s.conn.Await()

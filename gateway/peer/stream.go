@@ -37,7 +37,7 @@ type stream struct {
 	flown flown
 
 	dirty      bool // is in loop.dirty
-	asked      asked
+	asked      requestRing
 	generation atomic.Uint64 // of requests, see barrier
 	closed     bool
 	large      largeFrame
@@ -90,7 +90,7 @@ func (s *stream) announce() {
 }
 
 // ask begins the frame of a request or a call.
-func (s *stream) ask(k kind, asker Asker, ticket, generation uint64) (out []byte, start int) {
+func (s *stream) beginRequest(k kind, asker Asker, ticket, generation uint64) (out []byte, start int) {
 	out, start = begin(s.out, k, s.asked.add(asker, ticket))
 	return binary.AppendUvarint(out, generation), start
 }
@@ -193,7 +193,7 @@ func (s *stream) takePosted() {
 			s.frame(l.kind, l.id, l.content)
 			continue
 		}
-		out, start := s.ask(l.kind, l.asker, l.ticket, l.generation)
+		out, start := s.beginRequest(l.kind, l.asker, l.ticket, l.generation)
 		s.out = seal(append(out, l.content...), start)
 		s.markDirty()
 	}

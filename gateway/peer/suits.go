@@ -25,7 +25,7 @@ func stepsOf(table *command.Table) []bool {
 
 // suits tells whether all of an order is for the shards that it names: a key of another one
 // would be looked for where it cannot be.
-func (n *Net) suits(o *engine.Order) bool {
+func (n *Net) suits(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 

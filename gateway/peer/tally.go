@@ -14,7 +14,7 @@ func (l *Loop) Tally(to directory.Number, asker Asker, ticket uint64) bool {
 	if s == nil || s.loop != l || s.full() {
 		return false
 	}
-	out, start := s.ask(kindTally, asker, ticket, s.generation.Load())
+	out, start := s.beginRequest(kindTally, asker, ticket, s.generation.Load())
 	s.out = out
 	finish(s.out, start)
 	s.markDirty()

@@ -109,8 +109,8 @@ func (f *inflight) chain(call *saga.Call) bool {
 type driver inflight
 
 // Order implements coordinator.Driver.
-func (d *driver) Order(to directory.Number, o *engine.Order) bool {
-	return d.s.w.loop.Order(to, o)
+func (d *driver) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+	return d.s.w.loop.SendSagaRequest(to, o)
 }
 
 // Post implements coordinator.Driver.

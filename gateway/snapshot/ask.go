@@ -78,12 +78,12 @@ type Sources struct {
 }
 
 // ask asks all sources at the same time, and returns their answers.
-func (s *Sources) ask(ctx context.Context, what request) ([][]byte, error) {
+func (s *Sources) requestAll(ctx context.Context, what request) ([][]byte, error) {
 	answers, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
 		all.Go(func() {
-			if answers[i], errs[i] = s.askOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
+			if answers[i], errs[i] = s.requestOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
 				errs[i] = fmt.Errorf("a part is missing: %w (node %d)", errs[i], node)
 			}
 		})
@@ -92,7 +92,7 @@ func (s *Sources) ask(ctx context.Context, what request) ([][]byte, error) {
 	return answers, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
 }
 
-func (s *Sources) askOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
+func (s *Sources) requestOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
 	for ; ; what = askMore {
 		var piece []byte
 		if node == s.where.Self {
@@ -134,7 +134,7 @@ func (s *Sources) Nodes() int { return len(s.nodes) }
 
 // Feeds returns the entries that each node's change feed has gained since the last call, or since the moment. It fails
 // if a shard has moved or a node does not answer.
-func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.ask(ctx, askFeed) }
+func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.requestAll(ctx, askFeed) }
 
 // Close ends the sources. A source that does not receive the request ends after sourceIdle.
-func (s *Sources) Close() { s.x.spawn(func() { _, _ = s.ask(s.x.ctx, askEnd) }) }
+func (s *Sources) Close() { s.x.spawn(func() { _, _ = s.requestAll(s.x.ctx, askEnd) }) }

@@ -116,7 +116,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 		return nil, nil, err
 	}
 	snap := &Snapshot{Keys: keys, x: x}
-	if _, err = s.ask(ctx, begin); err == nil {
+	if _, err = s.requestAll(ctx, begin); err == nil {
 		err = s.copyAll(ctx, snap)
 	}
 	if err == nil {
@@ -139,7 +139,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 // moment. The newest one is correct, because keys in the snapshot may have been written by its functions, and because
 // no write can complete between its arrival and the release of the locks.
 func (s *Sources) readMoment(ctx context.Context, snap *Snapshot) error {
-	answers, err := s.ask(ctx, askMoment)
+	answers, err := s.requestAll(ctx, askMoment)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 
 // copy fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
 func (s *Sources) copy(ctx context.Context, into *dump.Spool) (passed bool, err error) {
-	answers, err := s.ask(ctx, askCopy)
+	answers, err := s.requestAll(ctx, askCopy)
 	if err != nil {
 		return false, err
 	}

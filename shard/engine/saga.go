@@ -17,8 +17,8 @@ type SagaID uint64
 // cannot be reached, from another participant. Orders may be lost, doubled and reordered. The
 // coordinator repeats an order until it is answered. An order and its contents are valid during the
 // call that takes it.
-type Order struct {
-	Kind OrderKind
+type SagaRequest struct {
+	Kind RequestKind
 	Saga SagaID
 	// Attempt is the number of the saga's run. It grows with every run of any saga that the
 	// coordinator's process begins.
@@ -61,28 +61,28 @@ type Ending struct {
 }
 
 // OrderKind tells what an Order asks for.
-type OrderKind uint8
+type RequestKind uint8
 
 const (
 	// OrderRun asks for locks and then for steps. Answer: AnswerRan, AnswerFailed, AnswerElsewhere or
 	// AnswerDoubt.
-	OrderRun OrderKind = iota
+	RequestRun RequestKind = iota
 	// OrderCommit makes the changes final. Answer: AnswerCommitted.
-	OrderCommit
+	RequestCommit
 	// OrderAbort undoes the changes. Answer: AnswerAborted, or AnswerCommitted if the
 	// participants have committed by themselves.
-	OrderAbort
+	RequestAbort
 	// OrderResolve tells that the coordinator has failed: the participants are to decide among
 	// themselves how the saga ends.
-	OrderResolve
+	RequestResolve
 	// OrderAsk comes from a prepared participant, and asks whether this one is prepared too.
-	OrderAsk
+	RequestQueryVote
 	// OrderYes and OrderNo answer OrderAsk, or OrderCommit if the saga has committed already. After a
 	// No the attempt will never commit.
-	OrderYes
-	OrderNo
+	RequestVoteYes
+	RequestVoteNo
 	// OrderDecline unlocks the key of Work's only lock, which was offered to a blocked call.
-	OrderDecline
+	RequestDecline
 )
 
 // Work is the part of an order for one shard.

@@ -138,14 +138,14 @@ func (r *Node) ReadIndex() (ticket uint64, err error) {
 	}
 	r.tickets++
 	q.waiting = append(q.waiting, r.tickets)
-	r.ask()
+	r.requestReadIndex()
 	return r.tickets, nil
 }
 
 // ask asks the leader, if there is somebody who waits and no question is open. A
 // leader itself must first be settled: a lone voter's raft would answer at once
 // with a commit that may be older than what it acknowledged in an earlier life.
-func (r *Node) ask() {
+func (r *Node) requestReadIndex() {
 	q := &r.reads
 	if len(q.waiting) == 0 || len(q.asked) > 0 || r.lead == 0 || r.leads() && !r.settled() {
 		return
@@ -166,7 +166,7 @@ func (r *Node) tickReads() {
 	if r.reads.ticks++; r.reads.ticks >= r.cfg.ElectionTicks {
 		r.reads.askAgain()
 	}
-	r.ask()
+	r.requestReadIndex()
 }
 
 // answer takes in the answer to a question.
@@ -190,5 +190,5 @@ func (r *Node) settleReads() {
 		}
 		return true
 	})
-	r.ask()
+	r.requestReadIndex()
 }

@@ -33,8 +33,8 @@ func FuzzParseRequest(f *testing.F) {
 func FuzzParseOrder(f *testing.F) {
 	table := newTable(f)
 	f.Add([]byte{})
-	for kind := engine.OrderRun; kind <= engine.OrderDecline; kind++ {
-		o := &engine.Order{
+	for kind := engine.RequestRun; kind <= engine.RequestDecline; kind++ {
+		o := &engine.SagaRequest{
 			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2}, From: 4, Ending: engine.Ending{Again: true},
 			Work: []engine.Work{{
 				Shard: 3, Epoch: 4,
@@ -46,10 +46,10 @@ func FuzzParseOrder(f *testing.F) {
 				},
 			}},
 		}
-		if kind == engine.OrderDecline {
+		if kind == engine.RequestDecline {
 			o.Attempt = 0
 		}
-		f.Add(wire.AppendOrder(nil, o))
+		f.Add(wire.AppendSagaRequest(nil, o))
 	}
 	fuzzParser(f, "order")
 }

@@ -67,39 +67,43 @@ func TestMalformedRequests(t *testing.T) {
 func TestMalformedOrders(t *testing.T) {
 	table := newTable(t)
 	args := [][]byte{[]byte("GET"), []byte("key")}
-	for name, change := range map[string]func(*engine.Order, *engine.Work){
-		"":                            func(*engine.Order, *engine.Work) {},
-		"no saga":                     func(o *engine.Order, _ *engine.Work) { o.Saga = 0 },
-		"no attempt":                  func(o *engine.Order, _ *engine.Work) { o.Attempt = 0 },
-		"a declined offer's attempt":  func(o *engine.Order, _ *engine.Work) { o.Kind = engine.OrderDecline },
-		"a kind that is none":         func(o *engine.Order, _ *engine.Work) { o.Kind = engine.OrderDecline + 1 },
-		"no epoch":                    func(_ *engine.Order, w *engine.Work) { w.Epoch = 0 },
-		"round 0":                     func(o *engine.Order, _ *engine.Work) { o.Round = 0 },
-		"protocol 0":                  func(o *engine.Order, _ *engine.Work) { o.Proto = 0 },
-		"a lock in no database":       func(_ *engine.Order, w *engine.Work) { w.Locks = []engine.Lock{{}}; w.Locks[0].DB = 16 },
-		"a step in no database":       func(_ *engine.Order, w *engine.Work) { w.Steps[0].DB = 16 },
-		"a key beyond the words":      func(_ *engine.Order, w *engine.Work) { w.Steps[0].Key = 2 },
-		"no key where one is":         func(_ *engine.Order, w *engine.Work) { w.Steps[0].Key = 0 },
-		"too few words":               func(_ *engine.Order, w *engine.Work) { w.Steps[0].Args, w.Steps[0].Key = args[:1], 0 },
-		"too many words":              func(_ *engine.Order, w *engine.Work) { w.Steps[0].Args = append(args, nil) },
-		"no word":                     func(_ *engine.Order, w *engine.Work) { w.Steps[0].Args = nil },
-		"a waiter of no saga":         func(_ *engine.Order, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{} },
-		"a waiter without a key":      func(_ *engine.Order, w *engine.Work) { w.Steps[0].Wait, w.Steps[0].Key = &engine.Waiter{Saga: 1}, 0 },
-		"a waiter for no type":        func(_ *engine.Order, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99} },
-		"a key of a whole shard":      func(_ *engine.Order, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~flushall") },
-		"a container as a step":       func(_ *engine.Order, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
-		"a saga's command as one":     func(_ *engine.Order, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
-		"a write under a shared lock": func(o *engine.Order, w *engine.Work) { o.Shares, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel")) },
-		"a shared lock on everything": func(o *engine.Order, w *engine.Work) {
+	for name, change := range map[string]func(*engine.SagaRequest, *engine.Work){
+		"":                           func(*engine.SagaRequest, *engine.Work) {},
+		"no saga":                    func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
+		"no attempt":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
+		"a declined offer's attempt": func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
+		"a kind that is none":        func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline + 1 },
+		"no epoch":                   func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
+		"round 0":                    func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
+		"protocol 0":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
+		"a lock in no database":      func(_ *engine.SagaRequest, w *engine.Work) { w.Locks = []engine.Lock{{}}; w.Locks[0].DB = 16 },
+		"a step in no database":      func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].DB = 16 },
+		"a key beyond the words":     func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 2 },
+		"no key where one is":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 0 },
+		"too few words":              func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args, w.Steps[0].Key = args[:1], 0 },
+		"too many words":             func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = append(args, nil) },
+		"no word":                    func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = nil },
+		"a waiter of no saga":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{} },
+		"a waiter without a key": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Wait, w.Steps[0].Key = &engine.Waiter{Saga: 1}, 0
+		},
+		"a waiter for no type":    func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99} },
+		"a key of a whole shard":  func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~flushall") },
+		"a container as a step":   func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
+		"a saga's command as one": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
+		"a write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
+			o.Shares, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
+		},
+		"a shared lock on everything": func(o *engine.SagaRequest, w *engine.Work) {
 			o.Shares, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
 		},
 	} {
-		o := &engine.Order{
-			Kind: engine.OrderRun, Saga: 5, Attempt: 1, Round: 1, Proto: 2,
+		o := &engine.SagaRequest{
+			Kind: engine.RequestRun, Saga: 5, Attempt: 1, Round: 1, Proto: 2,
 			Work: []engine.Work{{Epoch: 1, Steps: []engine.SagaStep{{Cmd: table.Lookup([]byte("get")), Key: 1, Args: args}}}},
 		}
 		change(o, &o.Work[0])
-		_, err := orderAgain(wire.AppendOrder(nil, o), table)
+		_, err := orderAgain(wire.AppendSagaRequest(nil, o), table)
 		if wrong := name != ""; errors.Is(err, wire.ErrMalformed) != wrong || (err != nil) != wrong {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -132,7 +136,7 @@ func TestMemoryFollowsTheInput(t *testing.T) {
 	table := newTable(t)
 	getID, head := uint64(table.Lookup([]byte("get")).Number), []byte{0, 2}
 	request := append(append(varints(getID), head...), varints(3, uint64(slot.Of([]byte("key"))))...)
-	run := varints(uint64(engine.OrderRun), 5, 1, 0, 1, 2, 0, 0)
+	run := varints(uint64(engine.RequestRun), 5, 1, 0, 1, 2, 0, 0)
 	work := append(run, 0, 1, 3, 1) // nobody is to prepare; on one shard, under its first epoch
 	ran := varints(uint64(engine.AnswerRan), 5, 1, 1, 1, 0, 0, 0)
 	request1 := func(b []byte) error { _, err := requestAgain(b, table); return err }
@@ -220,19 +224,19 @@ func TestRequestsAllocateNothing(t *testing.T) {
 
 func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 	table := newTable(t)
-	o := &engine.Order{
-		Kind: engine.OrderRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2},
+	o := &engine.SagaRequest{
+		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("k")}},
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},
 		}}},
 	}
 	a := &engine.Answer{Kind: engine.AnswerRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1, Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
-	var orders wire.Orders
+	var orders wire.SagaRequestParser
 	var answer engine.Answer
 	var buf []byte
 	if n := testing.AllocsPerRun(100, func() {
-		buf = wire.AppendOrder(buf[:0], o)
+		buf = wire.AppendSagaRequest(buf[:0], o)
 		if _, err := orders.Parse(buf, table); err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ const toOther = 1 << 6
 
 // AppendOrder appends o. Of a step's waiter it writes only what a shard of another node needs: see
 // engine.Waiter.Remote.
-func AppendOrder(dst []byte, o *engine.Order) []byte {
+func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 	if o.To == 0 {
 		dst = append(dst, byte(o.Kind))
 	} else {
@@ -27,21 +27,21 @@ func AppendOrder(dst []byte, o *engine.Order) []byte {
 	dst = binary.AppendUvarint(dst, o.Attempt)
 	dst = binary.AppendUvarint(dst, uint64(o.Era))
 	switch o.Kind {
-	case engine.OrderRun:
+	case engine.RequestRun:
 		dst = appendRun(dst, o)
-	case engine.OrderDecline:
+	case engine.RequestDecline:
 		dst = appendWork(dst, o)
-	case engine.OrderCommit:
+	case engine.RequestCommit:
 		dst = appendBool(appendBool(dst, o.Quiet), o.Keep)
-	case engine.OrderAbort:
+	case engine.RequestAbort:
 		dst = appendBool(appendBool(dst, o.Quiet), o.Again)
-	case engine.OrderAsk, engine.OrderYes, engine.OrderNo:
+	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		dst = binary.AppendUvarint(dst, uint64(o.From))
 	}
 	return dst
 }
 
-func appendRun(dst []byte, o *engine.Order) []byte {
+func appendRun(dst []byte, o *engine.SagaRequest) []byte {
 	dst = binary.AppendUvarint(dst, uint64(o.Round))
 	dst = appendBool(appendBool(append(dst, o.Proto, byte(o.Allowance)), o.Shares), o.Mute)
 	dst = binary.AppendUvarint(dst, uint64(len(o.Prepare)))
@@ -51,7 +51,7 @@ func appendRun(dst []byte, o *engine.Order) []byte {
 	return appendWork(dst, o)
 }
 
-func appendWork(dst []byte, o *engine.Order) []byte {
+func appendWork(dst []byte, o *engine.SagaRequest) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(o.Work)))
 	for i := range o.Work {
 		w := &o.Work[i]
@@ -134,42 +134,42 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 }
 
 // ParseOrder reads an order, which uses memory of b.
-func ParseOrder(b []byte, table *command.Table) (*engine.Order, error) {
-	return new(Orders).Parse(b, table)
+func ParseSagaRequest(b []byte, table *command.Table) (*engine.SagaRequest, error) {
+	return new(SagaRequestParser).Parse(b, table)
 }
 
 // Orders parses orders one after the other, in the same memory.
-type Orders struct {
-	order engine.Order
-	locks []engine.Lock // of all work
-	steps []engine.SagaStep
-	words [][]byte // of all steps
+type SagaRequestParser struct {
+	request engine.SagaRequest
+	locks   []engine.Lock // of all work
+	steps   []engine.SagaStep
+	words   [][]byte // of all steps
 }
 
 // Parse reads an order, which uses memory of b and is valid until the next call.
-func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
+func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
 	r.Release()
-	in, o := reader{b: b, words: r.words}, &r.order
-	*o = engine.Order{Work: o.Work[:0], Prepare: o.Prepare[:0]}
-	kind := in.upTo(toOther | uint64(engine.OrderDecline))
+	in, o := reader{b: b, words: r.words}, &r.request
+	*o = engine.SagaRequest{Work: o.Work[:0], Prepare: o.Prepare[:0]}
+	kind := in.upTo(toOther | uint64(engine.RequestDecline))
 	if kind >= toOther {
 		o.To = in.incarnation()
 	}
-	o.Kind, o.Saga = engine.OrderKind(kind&^toOther), engine.SagaID(in.uint())
+	o.Kind, o.Saga = engine.RequestKind(kind&^toOther), engine.SagaID(in.uint())
 	o.Attempt, o.Era = in.uint(), uint32(in.upTo(1<<32-1))
 	switch o.Kind {
-	case engine.OrderRun:
+	case engine.RequestRun:
 		r.run(&in, table)
-	case engine.OrderDecline:
+	case engine.RequestDecline:
 		r.work(&in, table)
-	case engine.OrderCommit:
+	case engine.RequestCommit:
 		o.Quiet, o.Keep = in.byte() != 0, in.byte() != 0
-	case engine.OrderAbort:
+	case engine.RequestAbort:
 		o.Quiet, o.Again = in.byte() != 0, in.byte() != 0
-	case engine.OrderAsk, engine.OrderYes, engine.OrderNo:
+	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		o.From = in.incarnation()
 	}
-	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.OrderDecline) || o.Kind > engine.OrderDecline || (o.To != 0) != (kind >= toOther) {
+	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline || (o.To != 0) != (kind >= toOther) {
 		in.fail()
 	}
 	r.words = in.words
@@ -180,20 +180,20 @@ func (r *Orders) Parse(b []byte, table *command.Table) (*engine.Order, error) {
 const keptItems = 2048
 
 // Release releases the memory of frames that parsed orders refer to, and buffers with more than keptItems.
-func (r *Orders) Release() {
-	if cap(r.words) > keptItems || cap(r.steps) > keptItems || cap(r.locks) > keptItems || cap(r.order.Work) > keptItems {
-		*r = Orders{}
+func (r *SagaRequestParser) Release() {
+	if cap(r.words) > keptItems || cap(r.steps) > keptItems || cap(r.locks) > keptItems || cap(r.request.Work) > keptItems {
+		*r = SagaRequestParser{}
 		return
 	}
 	clear(r.words)
 	clear(r.steps)
 	clear(r.locks)
-	clear(r.order.Work)
-	r.words, r.steps, r.locks, r.order.Work = r.words[:0], r.steps[:0], r.locks[:0], r.order.Work[:0]
+	clear(r.request.Work)
+	r.words, r.steps, r.locks, r.request.Work = r.words[:0], r.steps[:0], r.locks[:0], r.request.Work[:0]
 }
 
-func (r *Orders) run(in *reader, table *command.Table) {
-	o := &r.order
+func (r *SagaRequestParser) run(in *reader, table *command.Table) {
+	o := &r.request
 	o.Round, o.Proto = uint32(in.upTo(1<<32-1)), in.byte()
 	o.Allowance = engine.Allowance(in.upTo(uint64(engine.Unlimited)))
 	o.Shares, o.Mute = in.byte() != 0, in.byte() != 0
@@ -207,9 +207,9 @@ func (r *Orders) run(in *reader, table *command.Table) {
 	}
 }
 
-func (r *Orders) work(in *reader, table *command.Table) {
+func (r *SagaRequestParser) work(in *reader, table *command.Table) {
 	const leastWork, leastLock, leastStep = 4, 4, 5 // bytes
-	o := &r.order
+	o := &r.request
 	o.Work = sized(o.Work, in.count(leastWork))
 	for i := range o.Work {
 		w := &o.Work[i]
@@ -233,7 +233,7 @@ func (r *Orders) work(in *reader, table *command.Table) {
 }
 
 // reads tells whether an OrderRun only reads keys.
-func reads(o *engine.Order) bool {
+func reads(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool {
 		return slices.ContainsFunc(w.Locks, func(l engine.Lock) bool { return l.All || l.Serve }) ||
 			slices.ContainsFunc(w.Steps, func(s engine.SagaStep) bool {

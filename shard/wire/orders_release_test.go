@@ -8,7 +8,7 @@ import (
 
 // The memory of a large order is not kept, nor what the words of any name.
 func TestOrdersRelease(t *testing.T) {
-	var r Orders
+	var r SagaRequestParser
 	r.locks = make([]engine.Lock, keptItems+1)
 	r.Release()
 	if r.locks != nil {
@@ -16,9 +16,9 @@ func TestOrdersRelease(t *testing.T) {
 	}
 	r.words = append(make([][]byte, 0, 4), []byte("large"))
 	r.steps = []engine.SagaStep{{Args: r.words}}
-	r.order.Work = []engine.Work{{Steps: r.steps}}
+	r.request.Work = []engine.Work{{Steps: r.steps}}
 	r.Release()
-	if r.steps == nil || r.steps[:1][0].Args != nil || r.words[:1][0] != nil || r.order.Work[:1][0].Steps != nil {
+	if r.steps == nil || r.steps[:1][0].Args != nil || r.words[:1][0] != nil || r.request.Work[:1][0].Steps != nil {
 		t.Error("a short order is not kept empty")
 	}
 }

@@ -96,16 +96,16 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 	return s
 }
 
-func drawOrder(t *rapid.T, table *command.Table) *engine.Order {
-	o := &engine.Order{
-		Kind: engine.OrderKind(rapid.IntRange(0, int(engine.OrderDecline)).Draw(t, "kind")),
+func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
+	o := &engine.SagaRequest{
+		Kind: engine.RequestKind(rapid.IntRange(0, int(engine.RequestDecline)).Draw(t, "kind")),
 		Saga: engine.SagaID(rapid.Uint64Min(1).Draw(t, "saga")), Era: rapid.Uint32().Draw(t, "era"),
 	}
-	if o.Kind != engine.OrderDecline {
+	if o.Kind != engine.RequestDecline {
 		o.Attempt = rapid.Uint64Min(1).Draw(t, "attempt")
 	}
 	switch o.Kind {
-	case engine.OrderRun:
+	case engine.RequestRun:
 		o.Round, o.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
 		o.Mute = rapid.Bool().Draw(t, "mute")
 		for range rapid.IntRange(0, 3).Draw(t, "prepare") {
@@ -113,13 +113,13 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.Order {
 		}
 		o.Shares = rapid.Bool().Draw(t, "shares")
 		drawWork(t, table, o)
-	case engine.OrderDecline:
+	case engine.RequestDecline:
 		drawWork(t, table, o)
-	case engine.OrderCommit:
+	case engine.RequestCommit:
 		o.Quiet, o.Keep = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
-	case engine.OrderAbort:
+	case engine.RequestAbort:
 		o.Quiet, o.Again = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
-	case engine.OrderAsk, engine.OrderYes, engine.OrderNo:
+	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		o.From = drawProcess(t)
 	}
 	return o
@@ -130,7 +130,7 @@ func drawProcess(t *rapid.T) directory.IncarnationID {
 }
 
 // drawWork gives an order work on some shards; an order that shares its locks only reads keys.
-func drawWork(t *rapid.T, table *command.Table, o *engine.Order) {
+func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 	for range rapid.IntRange(0, 3).Draw(t, "work") {
 		w := engine.Work{Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch")}
 		for range rapid.IntRange(0, 3).Draw(t, "locks") {
@@ -206,20 +206,20 @@ func TestRequestsComeBack(t *testing.T) {
 
 func TestOrdersComeBack(t *testing.T) {
 	table := newTable(t)
-	var again wire.Orders // has what the last one left
+	var again wire.SagaRequestParser // has what the last one left
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawOrder(t, table)
-		got, err := wire.ParseOrder(wire.AppendOrder(nil, want), table)
+		got, err := wire.ParseSagaRequest(wire.AppendSagaRequest(nil, want), table)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(plain(got), plain(want)) {
 			t.Fatalf("got %+v, want %+v", got, want)
 		}
-		if got, err = again.Parse(wire.AppendOrder(nil, want), table); err != nil {
+		if got, err = again.Parse(wire.AppendSagaRequest(nil, want), table); err != nil {
 			t.Fatal(err)
 		}
-		if b := wire.AppendOrder(nil, want); !bytes.Equal(wire.AppendOrder(nil, got), b) {
+		if b := wire.AppendSagaRequest(nil, want); !bytes.Equal(wire.AppendSagaRequest(nil, got), b) {
 			t.Fatalf("into another: got %+v, want %+v", got, want)
 		}
 		if rapid.Bool().Draw(t, "rest") {
@@ -229,7 +229,7 @@ func TestOrdersComeBack(t *testing.T) {
 }
 
 // plain makes lists of an order nil that are empty.
-func plain(o *engine.Order) *engine.Order {
+func plain(o *engine.SagaRequest) *engine.SagaRequest {
 	if len(o.Prepare) == 0 {
 		o.Prepare = nil
 	}
@@ -274,7 +274,7 @@ func TestCutsAndChanges(t *testing.T) {
 			func(b []byte) ([]byte, error) { return requestAgain(b, table) },
 		},
 		"order": {
-			func(t *rapid.T) []byte { return wire.AppendOrder(nil, drawOrder(t, table)) },
+			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawOrder(t, table)) },
 			func(b []byte) ([]byte, error) { return orderAgain(b, table) },
 		},
 		"answer": {func(t *rapid.T) []byte { return wire.AppendAnswer(nil, drawAnswer(t)) }, answerAgain},
@@ -317,11 +317,11 @@ func requestAgain(b []byte, table *command.Table) ([]byte, error) {
 }
 
 func orderAgain(b []byte, table *command.Table) ([]byte, error) {
-	o, err := wire.ParseOrder(b, table)
+	o, err := wire.ParseSagaRequest(b, table)
 	if err != nil {
 		return nil, err
 	}
-	return wire.AppendOrder(nil, o), nil
+	return wire.AppendSagaRequest(nil, o), nil
 }
 
 func answerAgain(b []byte) ([]byte, error) {

@@ -38,7 +38,7 @@ type ReplicaLookup func(directory.IncarnationID) Replica
 // Link leads from the heir to a partner.
 type Link interface {
 	// Ask returns what Answer returns at the partner; false: that has refused, or is silent.
-	Ask(s *Share, inherit bool) (Share, bool)
+	Request(s *Share, inherit bool) (Share, bool)
 	// End ends the link, as the partner's copy cannot be made the same as the heir's.
 	End()
 }
@@ -153,7 +153,7 @@ func share(c Replica, holders []*holder) {
 	has := map[*holder]uint64{}
 	for _, h := range holders {
 		c.With(func(l Log) { h.share.Position = l.Position() })
-		if theirs, ok := h.ask(false); ok {
+		if theirs, ok := h.request(false); ok {
 			has[h] = theirs.Position
 			c.With(func(l Log) { extend(l, &theirs) })
 		}
@@ -161,14 +161,14 @@ func share(c Replica, holders []*holder) {
 	for _, h := range holders {
 		if position, ok := has[h]; ok {
 			c.With(func(l Log) { h.share.Position, h.share.Records = l.Position(), l.After(position) })
-			h.ask(true)
+			h.request(true)
 		}
 	}
 }
 
 // ask asks a holder, and ends its link unless it agrees.
-func (h *holder) ask(inherit bool) (answer Share, ok bool) {
-	if answer, ok = h.Ask(&h.share, inherit); !ok {
+func (h *holder) request(inherit bool) (answer Share, ok bool) {
+	if answer, ok = h.Request(&h.share, inherit); !ok {
 		h.End()
 	}
 	return answer, ok
