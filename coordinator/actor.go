@@ -60,7 +60,7 @@ func (c *child) Receive(ctx actor.Context) {
 	case *actor.Started:
 		root, self := ctx.ActorSystem().Root, ctx.Self()
 		c.saga.Run(func(message any) { root.Send(self, message) })
-	case *engine.Answer, posted, tick, fenced:
+	case *engine.SagaResponse, posted, tick, fenced:
 		c.saga.Turn(m)
 	default:
 		return

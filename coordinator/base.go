@@ -71,7 +71,7 @@ func (h host) Do(t *engine.Task) { h.n.base.Do(t) }
 func (h host) Prefetch(id engine.SagaID, work []engine.Work) int { return h.n.base.Prefetch(id, work) }
 
 // Tell implements participant.Host.
-func (h host) Tell(a *engine.Answer) { h.n.sendResponse(a, h.Self()) }
+func (h host) Tell(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
 func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {

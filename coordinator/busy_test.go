@@ -38,8 +38,8 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 	}
 
 	o := orders[0]
-	r.sagas.Take(&engine.Answer{
-		Kind: engine.AnswerRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
+	r.sagas.Take(&engine.SagaResponse{
+		Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
 		Out: []byte("$-1\r\n"), Ends: []int{5},
 	})
 	r.until("a busy node", tick)

@@ -138,7 +138,7 @@ func (n *Coordinators) giveUp(c *instance) {
 
 // decline gives keys back that a saga was offered while it ran, and has not ended itself, so that others need not wait
 // for a reminder.
-func (n *Coordinators) declineOffers(offers []*engine.Answer) {
+func (n *Coordinators) declineOffers(offers []*engine.SagaResponse) {
 	for _, a := range offers {
 		n.Take(a)
 	}
@@ -157,7 +157,7 @@ func (c *instance) declineOffersEarly() {
 
 // drop makes the node forget the saga, and returns what is to be declined. With failed its participants are told to
 // decide. The caller holds n.mu.
-func (c *instance) drop(failed bool) (offers []*engine.Answer) {
+func (c *instance) drop(failed bool) (offers []*engine.SagaResponse) {
 	n := c.n
 	delete(n.live, c.id)
 	offers, c.offers = c.offers, nil

@@ -64,7 +64,7 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 				return true
 			}
 			// This node's shard was busy, so the saga needs another round.
-			r.sagas.Take(&engine.Answer{Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
+			r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
 		}
 		return false
 	})
@@ -159,9 +159,9 @@ func TestReadsOverNodesNeedTheLease(t *testing.T) {
 		r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
 		r.until("the reply", func() bool {
 			for _, o := range p.sent() {
-				a := &engine.Answer{Kind: engine.AnswerRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2}
+				a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2}
 				if o.Kind == engine.RequestAbort {
-					a.Kind = engine.AnswerAborted
+					a.Kind = engine.ResponseAborted
 				} else if len(o.Work) > 0 {
 					a.Out, a.Ends = []byte("$-1\r\n"), []int{5}
 				}

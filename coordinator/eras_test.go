@@ -53,7 +53,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				}
 			}
 			if c.knows {
-				r.sagas.Take(&engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
+				r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
 				p.mu.Lock()
 				p.suspected = true
 				p.mu.Unlock()
@@ -78,8 +78,8 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 // vote answers the orders to prepare.
 func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
-		r.sagas.Take(&engine.Answer{
-			Kind: engine.AnswerRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
+		r.sagas.Take(&engine.SagaResponse{
+			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
 			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
 		})
 	}
@@ -92,7 +92,7 @@ func TestErasWaitUntilKept(t *testing.T) {
 	thirdIs(r, directory.Down)
 	vote(r, runs)
 	<-done
-	committed := engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
+	committed := engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
 	r.sagas.Take(&committed)
 	first, keeps := r.node.Env.Eras.Now(), 0
 	r.ticking()
@@ -127,7 +127,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })
 	p.cutFor(0)
 	p.sent()
-	r.sagas.Take(&engine.Answer{Kind: engine.AnswerCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, Kept: true})
+	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, Kept: true})
 	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.RequestResolve {
 		t.Errorf("it is told %+v", told[0])
 	}
@@ -140,7 +140,7 @@ func TestManyInDoubt(t *testing.T) {
 		r.sagas.giveUp(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
 	}
 	for i := range maxFailed + 10 {
-		if o := r.sagas.orphan(&engine.Answer{Kind: engine.AnswerCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
+		if o := r.sagas.orphan(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
 			t.Fatalf("a participant of saga %d is told %d", i, o.Kind)
 		}
 	}

@@ -17,7 +17,7 @@ type byHand struct {
 	last engine.SagaRequest
 }
 
-func (h *byHand) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+func (h *byHand) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	h.last = *o
 	return h.r.sagas.sendRequest(nil, to, p, o)
 }
@@ -25,9 +25,9 @@ func (*byHand) Post(func())                   {}
 func (*byHand) Blocked(*saga.Blocked)         {}
 func (*byHand) Reply(*reply.Writer, []func()) {}
 
-func (h *byHand) says(from directory.IncarnationID, a engine.Answer) {
+func (h *byHand) says(from directory.IncarnationID, a engine.SagaResponse) {
 	a.Saga, a.Attempt, a.From = h.last.Saga, h.last.Attempt, from
-	h.Answer(&a)
+	h.HandleResponse(&a)
 }
 
 // ticks lets time pass, and returns how many eras have.
@@ -65,7 +65,7 @@ func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 
 func (h *byHand) allVote() {
 	for from := range directory.IncarnationID(3) {
-		h.says(from+2, engine.Answer{Kind: engine.AnswerRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
+		h.says(from+2, engine.SagaResponse{Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
 	}
 }
 
@@ -73,13 +73,13 @@ func (h *byHand) allVote() {
 func TestErasWaitForTheLastOfThree(t *testing.T) {
 	h, _ := preparedThree(t)
 	h.allVote()
-	h.says(3, engine.Answer{Kind: engine.AnswerCommitted})
-	h.says(4, engine.Answer{Kind: engine.AnswerCommitted})
+	h.says(3, engine.SagaResponse{Kind: engine.ResponseCommitted})
+	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	h.r.change(func(d *directory.Directory) { d.Members[1].State, d.Members[2].State = directory.Down, directory.Down })
 	if eras := h.ticks(); eras > 1 {
 		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
 	}
-	h.says(4, engine.Answer{Kind: engine.AnswerCommitted, Kept: true})
+	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted, Kept: true})
 	if h.ticks() < 5 {
 		t.Error("eras do not go on")
 	}
@@ -92,7 +92,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()
-	h.says(5, engine.Answer{Kind: engine.AnswerCommitted})
+	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	p.cutFor(reachPatience)
 	if h.ticks() < 5 {
 		t.Fatal("eras do not go on")
@@ -103,7 +103,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 	if len(p.sent()) > 0 {
 		t.Error("it gets an order that makes it forget what 3 will ask for")
 	}
-	h.says(5, engine.Answer{Kind: engine.AnswerCommitted, Kept: true})
+	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted, Kept: true})
 	if eras := &h.r.node.Env.Eras; eras.Early(5, eras.Now()) || eras.Early(2, eras.Now()) {
 		t.Error("the debt is not paid")
 	}

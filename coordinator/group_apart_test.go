@@ -43,7 +43,7 @@ func (l *loop) turn() {
 // A group that fails for another's sake is carried out call by call.
 func TestGroupFailsApart(t *testing.T) {
 	r, p, l := newGroupRig(t)
-	r.sagas.Take(&engine.Answer{Kind: engine.AnswerFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
+	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
 	l.turn()
 	orders := slices.DeleteFunc(p.orders[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
 	if l.done || len(orders) != 2 || len(orders[0].Work[0].Steps) != 1 || len(orders[1].Work[0].Steps) != 1 {

@@ -21,7 +21,7 @@ type instance struct {
 	crashes     int
 	fenced      bool // its node may not serve any more
 	blocked     *saga.Blocked
-	offers      []*engine.Answer // further keys that its waiter was given while it ran, guarded by n.mu
+	offers      []*engine.SagaResponse // further keys that its waiter was given while it ran, guarded by n.mu
 
 	driven
 }
@@ -83,8 +83,8 @@ func (c *instance) Turn(message any) {
 	switch message := message.(type) {
 	case begun:
 		m.Start()
-	case *engine.Answer:
-		m.Answer(message)
+	case *engine.SagaResponse:
+		m.HandleResponse(message)
 	case posted:
 		m.Posted()
 	case tick:
@@ -136,7 +136,7 @@ func (c *instance) crashed() {
 }
 
 // Order implements saga.Port.
-func (c *instance) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+func (c *instance) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	return c.n.sendRequest(c.driver, to, p, o)
 }
 

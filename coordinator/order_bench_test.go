@@ -57,7 +57,7 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 		}
 		o.Now = r.now
 		o.Saga, o.Attempt, o.Era = r.node.Env.NewID(r.now), uint64(*run), *run
-		if a := r.sagas.HandleRequest(o); a == nil || a.Kind != engine.AnswerRan {
+		if a := r.sagas.HandleRequest(o); a == nil || a.Kind != engine.ResponseRan {
 			b.Fatalf("%+v", a)
 		}
 		r.sagas.HandleRequest(&engine.SagaRequest{

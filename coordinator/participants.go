@@ -60,7 +60,7 @@ func (s *participants) takeOver(p directory.IncarnationID, n *Coordinators) *par
 }
 
 // take carries out an order of a saga on this node. An order to a process that is still to be taken over is lost.
-func (s *participants) take(o *engine.SagaRequest) *engine.Answer {
+func (s *participants) take(o *engine.SagaRequest) *engine.SagaResponse {
 	if all := s.of(o.To); all != nil {
 		return all.Take(o)
 	}

@@ -17,7 +17,7 @@ type Peers interface {
 	// Order sends an order to the participant of a saga at another node.
 	SendRequest(to directory.Number, o *engine.SagaRequest) bool
 	// Answer sends an answer of this node's participant to the saga's coordinator.
-	Answer(to directory.Number, a *engine.Answer) bool
+	SendResponse(to directory.Number, a *engine.SagaResponse) bool
 	// RemoveWaiter removes the waiter of a saga of this node from the queue of a key, and
 	// Unwatch ends a watch of a key, at a shard of another node.
 	RemoveWaiter(to directory.Number, shard, db int, key []byte, id engine.SagaID) bool
@@ -36,7 +36,7 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // order sends an order to the participant at a member's process, and returns the answer if
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
-func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	where := n.env.Where.Load()
 	m := where.Member(to)
 	heir, as := where.Heir(p)
@@ -54,19 +54,19 @@ func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.In
 	}
 	switch {
 	case m == nil, heir != m && where.Gone(p):
-		return &engine.Answer{Kind: engine.AnswerLost}
+		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case to == where.Self:
 		return n.participants.take(o)
 	case m.State == directory.Down:
-		return away(where, to, o, engine.AnswerDown)
+		return away(where, to, o, engine.ResponseDown)
 	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
 	case cutOff(n.peers, to):
-		return &engine.Answer{Kind: engine.AnswerCut}
+		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
 	case n.peers.Suspected(to), n.base.Now()-o.Now > reachPatience:
-		return away(where, to, o, engine.AnswerUnreachable)
+		return away(where, to, o, engine.ResponseUnreachable)
 	}
-	return &engine.Answer{Kind: engine.AnswerUnsent}
+	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
 
 // cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
@@ -75,10 +75,10 @@ func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= reach
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func away(where *directory.Directory, to directory.Number, o *engine.SagaRequest, kind engine.AnswerKind) *engine.Answer {
+func away(where *directory.Directory, to directory.Number, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
 	case !where.Survives(to):
-		return &engine.Answer{Kind: kind}
+		return &engine.SagaResponse{Kind: kind}
 	case o.Kind == engine.RequestRun:
 		return moved(o)
 	}
@@ -86,8 +86,8 @@ func away(where *directory.Directory, to directory.Number, o *engine.SagaRequest
 }
 
 // moved tells that the shards of an order are not where it was to go.
-func moved(o *engine.SagaRequest) *engine.Answer {
-	return &engine.Answer{Kind: engine.AnswerElsewhere, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
+func moved(o *engine.SagaRequest) *engine.SagaResponse {
+	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
 }
 
 // reachPatience is how long after its call a saga waits for a stream to a node that is not
@@ -96,7 +96,7 @@ const reachPatience = 5000
 
 // Order carries out an order of another node, and returns the answer if that is known at
 // once.
-func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.Answer {
+func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse {
 	a := n.participants.take(o)
 	if a != nil {
 		sign(a, cmp.Or(o.To, n.env.Incarnation()))
@@ -105,7 +105,7 @@ func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.Answer {
 }
 
 // sign notes in an answer whose it is.
-func sign(a *engine.Answer, from directory.IncarnationID) {
+func sign(a *engine.SagaResponse, from directory.IncarnationID) {
 	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
 	if a.From != from {
 		a.From = from
@@ -119,10 +119,10 @@ func (n *Coordinators) Fence() {
 
 // Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
 // this node to the saga's coordinator.
-func (n *Coordinators) Answer(a *engine.Answer) { n.sendResponse(a, n.env.Incarnation()) }
+func (n *Coordinators) Answer(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
 
 // tell sends the answer of a process's participant to its saga's coordinator.
-func (n *Coordinators) sendResponse(a *engine.Answer, from directory.IncarnationID) {
+func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.IncarnationID) {
 	to := saga.IncarnationOf(a.Saga)
 	if sign(a, from); to == n.env.Incarnation() {
 		n.Take(a)
@@ -133,7 +133,7 @@ func (n *Coordinators) sendResponse(a *engine.Answer, from directory.Incarnation
 		if standing == participant.Cut {
 			how = engine.TaskWithdraw
 		}
-		if a.Kind == engine.AnswerHanded {
+		if a.Kind == engine.ResponseKeyOffered {
 			n.base.Run(a.Shard, func(e *engine.Engine) {
 				e.Do(&engine.Task{Kind: how, Saga: a.Saga, Now: n.base.Now()})
 			})
@@ -141,20 +141,20 @@ func (n *Coordinators) sendResponse(a *engine.Answer, from directory.Incarnation
 		return
 	}
 	if m := n.env.Where.Load().Of(to); m != nil {
-		n.peers.Answer(m.Number, a) // if it is lost, it is sent again
+		n.peers.SendResponse(m.Number, a) // if it is lost, it is sent again
 	}
 }
 
 // Take takes an answer for a coordinator of this node.
-func (n *Coordinators) Take(a *engine.Answer) {
-	if n.send(a.Saga, a) || a.Kind == engine.AnswerHanded && n.wake(a) {
+func (n *Coordinators) Take(a *engine.SagaResponse) {
+	if n.send(a.Saga, a) || a.Kind == engine.ResponseKeyOffered && n.wake(a) {
 		return
 	}
 	n.dismissOrphan(a)
 }
 
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
-func (n *Coordinators) dismissOrphan(a *engine.Answer) {
+func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
 	if m, _ := n.env.Where.Load().Heir(a.From); m != nil {
 		n.sendRequest(nil, m.Number, a.From, n.orphan(a))
 	}
@@ -168,9 +168,9 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 	if c == nil {
 		return false
 	}
-	if a, ok := message.(*engine.Answer); ok {
+	if a, ok := message.(*engine.SagaResponse); ok {
 		a = a.Own()
-		if message = a; a.Kind == engine.AnswerHanded {
+		if message = a; a.Kind == engine.ResponseKeyOffered {
 			c.offers = append(c.offers, a)
 			return true
 		}
@@ -180,7 +180,7 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 }
 
 // orphan returns the order that ends a participant whose saga has ended.
-func (n *Coordinators) orphan(a *engine.Answer) *engine.SagaRequest {
+func (n *Coordinators) orphan(a *engine.SagaResponse) *engine.SagaRequest {
 	o := &engine.SagaRequest{
 		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), Ending: engine.Ending{Quiet: true},
 	}
@@ -191,7 +191,7 @@ func (n *Coordinators) orphan(a *engine.Answer) *engine.SagaRequest {
 		o.Kind, o.Work = engine.RequestDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
 	case n.leftInDoubt(a.Saga):
 		o.Kind = engine.RequestResolve
-	case a.Kind == engine.AnswerCommitted:
+	case a.Kind == engine.ResponseCommitted:
 		o.Kind = engine.RequestCommit
 	}
 	return o
@@ -207,7 +207,7 @@ func (n *Coordinators) Await(w *engine.Waiter) {
 
 // wake gives a ready key of another node's shard to its waiter; false: the call is not
 // blocked any more.
-func (n *Coordinators) wake(a *engine.Answer) bool {
+func (n *Coordinators) wake(a *engine.SagaResponse) bool {
 	n.mu.Lock()
 	w := n.waiters[a.Saga]
 	n.mu.Unlock()

@@ -47,7 +47,7 @@ func (p *fakePeers) SendRequest(to directory.Number, o *engine.SagaRequest) bool
 	return true
 }
 
-func (p *fakePeers) Answer(to directory.Number, a *engine.Answer) bool {
+func (p *fakePeers) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
 	return p.note("answer %d of process %d to node %d", a.Kind, a.From, to)
 }
 
@@ -139,14 +139,14 @@ func sagaOf(node directory.Number, n int) engine.SagaID {
 func TestOrdersFindTheirParticipant(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
-	order := func(to directory.Number, process directory.IncarnationID) *engine.Answer {
+	order := func(to directory.Number, process directory.IncarnationID) *engine.SagaResponse {
 		return r.sagas.sendRequest(nil, to, process, &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
 		to      directory.Number
 		process directory.IncarnationID
-		want    engine.AnswerKind
-	}{{1, 1, engine.AnswerAborted}, {3, 3, engine.AnswerDown}, {0, 0, engine.AnswerLost}, {2, 1 << 13, engine.AnswerLost}} {
+		want    engine.ResponseKind
+	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost}, {2, 1 << 13, engine.ResponseLost}} {
 		if a := order(c.to, c.process); a == nil || a.Kind != c.want {
 			t.Errorf("of node %d, process %d: %+v", c.to, c.process, a)
 		}
@@ -161,20 +161,20 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 		t.Errorf("said %q", said)
 	}
 	p.cut = true
-	if a := order(2, 2); a == nil || a.Kind != engine.AnswerUnsent { // there will be a way soon
+	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // there will be a way soon
 		t.Errorf("answered %+v at once", a)
 	}
 	p.suspected = true
-	if a := order(2, 2); a == nil || a.Kind != engine.AnswerUnreachable {
+	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
 		t.Errorf("of a suspected node: %+v", a)
 	}
 	p.suspected = false
 	now -= reachPatience + 1000
-	if a := order(2, 2); a == nil || a.Kind != engine.AnswerUnreachable {
+	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
 		t.Errorf("of a node without a way for long: %+v", a)
 	}
 	p.unreached = reachPatience
-	if a := order(2, 2); a == nil || a.Kind != engine.AnswerCut {
+	if a := order(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
 		t.Errorf("of a node that is cut off: %+v", a)
 	}
 }
@@ -183,12 +183,12 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 func TestAnswersFindTheirCoordinator(t *testing.T) {
 	r, p := newPeerRig(t)
 	mine := r.live(sagaOf(1, 1))
-	r.sagas.Answer(&engine.Answer{Kind: engine.AnswerRan, Saga: sagaOf(1, 1)})
-	if a := (<-mine).(*engine.Answer); a.Kind != engine.AnswerRan || a.From != 1 {
+	r.sagas.Answer(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
+	if a := (<-mine).(*engine.SagaResponse); a.Kind != engine.ResponseRan || a.From != 1 {
 		t.Errorf("got %+v", a)
 	}
 	for _, node := range []directory.Number{2, 3, 4} { // up, down, and unknown
-		r.sagas.Answer(&engine.Answer{Kind: engine.AnswerRan, Saga: sagaOf(node, 1)})
+		r.sagas.Answer(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
 	if said := p.take(); !slices.Equal(said, []string{"answer 0 of process 1 to node 2"}) {
 		t.Errorf("said %q", said)
@@ -211,14 +211,14 @@ func TestOrphans(t *testing.T) {
 	broken := &instance{n: r.sagas, id: sagaOf(1, 2)}
 	r.sagas.giveUp(broken)
 	for _, c := range []struct {
-		a    engine.Answer
+		a    engine.SagaResponse
 		want engine.RequestKind
 	}{
-		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
-		{engine.Answer{Kind: engine.AnswerAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
-		{engine.Answer{Kind: engine.AnswerCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
-		{engine.Answer{Kind: engine.AnswerHanded, Shard: there, Saga: sagaOf(1, 1)}, engine.RequestDecline},
-		{engine.Answer{Kind: engine.AnswerRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
+		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
+		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
+		{engine.SagaResponse{Kind: engine.ResponseCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
+		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: there, Saga: sagaOf(1, 1)}, engine.RequestDecline},
+		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
 		r.sagas.Take(&c.a)
@@ -251,9 +251,9 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 				t.Errorf("said %q, want %q", said, want)
 			}
 		}
-		r.sagas.Take(&engine.Answer{Kind: engine.AnswerHanded, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("k"), Position: 9})
+		r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("k"), Position: 9})
 		first := p.sent()
-		r.sagas.Take(&engine.Answer{Kind: engine.AnswerHanded, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("l"), Position: 8})
+		r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("l"), Position: 8})
 		second := p.sent()
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
 			t.Errorf("handed %q, sent %+v", handed, first)

@@ -117,7 +117,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", "2mb")
 	for _, command := range []string{"RPUSH", "SADD", "HSET"} {
 		for _, deletion := range [][]any{{"DEL", "big"}, {"FLUSHALL"}} {
-			for i, answer := 0, ""; !strings.HasPrefix(answer, "OOM"); i++ {
+			for i, response := 0, ""; !strings.HasPrefix(response, "OOM"); i++ {
 				if i == 30 {
 					t.Fatalf("%s: 3 MB were accepted", command)
 				}
@@ -125,7 +125,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 				for j := range 1000 {
 					args = append(args, fmt.Sprintf("%0100d", i*1000+j+1))
 				}
-				answer = do(t, c, args...)
+				response = do(t, c, args...)
 			}
 			do(t, c, deletion...)
 			expect(t, c, "OK", "SET", "k", "v")
@@ -252,9 +252,9 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	}
 
 	keys, value := 0, strings.Repeat("x", 4000)
-	for answer := ""; answer != oom; keys++ {
-		if answer = do(t, clients[0], "SET", fmt.Sprint("{full}", keys), value); answer != "OK" && answer != oom {
-			t.Fatalf("key %d: %s", keys, answer)
+	for response := ""; response != oom; keys++ {
+		if response = do(t, clients[0], "SET", fmt.Sprint("{full}", keys), value); response != "OK" && response != oom {
+			t.Fatalf("key %d: %s", keys, response)
 		}
 	}
 	for i, c := range clients {

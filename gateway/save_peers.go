@@ -61,13 +61,13 @@ func (k *keeper) missing() (n int) {
 // nil for nodes that did not respond in time.
 func (k *keeper) askOthers(request byte) [][]byte {
 	others := slices.DeleteFunc(k.g.Server.Others(), k.g.streams.Suspected)
-	answers := make([][]byte, len(others))
+	responses := make([][]byte, len(others))
 	var asking sync.WaitGroup
 	for i, n := range others {
-		asking.Go(func() { answers[i], _ = peer.Await(k.ctx, k.g.streams, n, topicSave, []byte{request}) })
+		asking.Go(func() { responses[i], _ = peer.Await(k.ctx, k.g.streams, n, topicSave, []byte{request}) })
 	}
 	asking.Wait()
-	return answers
+	return responses
 }
 
 // flushed implements saga.Env.Flushed. With save points, Redis replaces its file before it replies to FLUSHALL, so that
@@ -87,8 +87,8 @@ func (k *keeper) flushed(call *saga.Call) (beforeReply func(done func())) {
 			if k.wants() {
 				own.Go(k.saveAfterFlush)
 			}
-			answers := k.askOthers(requestSaveAfterFlush)
-			if slices.ContainsFunc(answers, func(a []byte) bool { return a == nil }) && k.wants() && k.ctx.Err() == nil {
+			responses := k.askOthers(requestSaveAfterFlush)
+			if slices.ContainsFunc(responses, func(a []byte) bool { return a == nil }) && k.wants() && k.ctx.Err() == nil {
 				k.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
 			}
 			own.Wait()
@@ -110,9 +110,9 @@ func (k *keeper) saveAfterFlush() {
 
 // changesOfOthers returns the sum of the change counters of the other nodes that respond.
 func (k *keeper) changesOfOthers() (sum uint64) {
-	for _, answer := range k.askOthers(requestChanges) {
-		if len(answer) == 8 {
-			sum += binary.LittleEndian.Uint64(answer)
+	for _, response := range k.askOthers(requestChanges) {
+		if len(response) == 8 {
+			sum += binary.LittleEndian.Uint64(response)
 		}
 	}
 	return sum

@@ -75,7 +75,7 @@ type quiet struct{}
 func (quiet) Notify(int, engine.Class, string, []byte) {}
 
 // Answer implements engine.Coordinators.
-func (m *mover) Answer(*engine.Answer) {}
+func (m *mover) Answer(*engine.SagaResponse) {}
 
 func (m *mover) begin() {
 	m.move = 7

@@ -39,7 +39,7 @@ const (
 	maxHeaders = 8 << 10
 	// maxAnswer bounds what a connection's other end says to who opened it, bytes:
 	// no more than who it is.
-	maxAnswer = 64 << 10
+	maxConnectResponse = 64 << 10
 	// maxName and maxAddress bound texts in an envelope, maxErrorText an error in a reply.
 	maxName      = 64
 	maxAddress   = 255 + len(":65535")

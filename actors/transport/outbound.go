@@ -55,10 +55,10 @@ func (t *Transport) dialOptions() []grpc.DialOption {
 		grpc.WithStreamInterceptor(t.openStream),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: pingTimeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxConnectResponse)),
 		grpc.WithMaxHeaderListSize(maxHeaders),
-		grpc.WithInitialWindowSize(maxAnswer),
-		grpc.WithInitialConnWindowSize(maxAnswer),
+		grpc.WithInitialWindowSize(maxConnectResponse),
+		grpc.WithInitialConnWindowSize(maxConnectResponse),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(),
 	}

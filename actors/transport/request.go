@@ -179,11 +179,11 @@ func (t *Transport) reply(e *troupev1.Envelope, payload []byte, err error) {
 		t.dropped.Add(1)
 		return
 	}
-	answer := &troupev1.Envelope{Kind: e.Kind, Correlation: e.Correlation, Reply: true, Payload: payload}
+	response := &troupev1.Envelope{Kind: e.Kind, Correlation: e.Correlation, Reply: true, Payload: payload}
 	if err != nil {
-		answer.Payload, answer.Error = nil, errorText(err)
+		response.Payload, response.Error = nil, errorText(err)
 	}
-	_ = t.send(p, answer)
+	_ = t.send(p, response)
 }
 
 // errorText returns an error's text as an envelope can hold it.

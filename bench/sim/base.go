@@ -186,7 +186,7 @@ func (l links) arrived(s *stream, b []byte) {
 	}
 	parsed.Now = to.clock()
 	if a := to.sagas.HandleRequest(parsed); a != nil {
-		b := wire.AppendAnswer(nil, a)
+		b := wire.AppendSagaResponse(nil, a)
 		s.served.send(to, len(b), written{from, to.last()}, output{to.last(), func() {
 			p.w.net.send(to.number, p.number, func() { p.run(func() { p.handleResponse(b) }) })
 		}})
@@ -213,19 +213,19 @@ func spoil(o *engine.SagaRequest) {
 }
 
 // Answer implements coordinator.Peers.
-func (l links) Answer(to directory.Number, a *engine.Answer) bool {
+func (l links) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
 	s := l.p.stream(to)
 	if s == nil {
 		return false
 	}
-	b := wire.AppendAnswer(nil, a)
+	b := wire.AppendSagaResponse(nil, a)
 	l.post(s, len(b), func() { s.to.handleResponse(b) })
 	return true
 }
 
 // takeAnswer takes an answer that has come to a process as bytes.
 func (p *process) handleResponse(b []byte) {
-	parsed, err := wire.ParseAnswer(slices.Clone(b), p.w.o.Setup.shards)
+	parsed, err := wire.ParseSagaResponse(slices.Clone(b), p.w.o.Setup.shards)
 	if err != nil {
 		p.w.fail("an answer does not come through: %v", err)
 		return

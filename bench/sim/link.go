@@ -169,7 +169,7 @@ func (l *link) question(needs func() *replica, f func(r *replica) func()) {
 		late := false
 		r.carryOut(chore{size: 1, needs: needs, do: func() {
 			if answer = f(r); late {
-				r.at.w.Stats.LateAnswers++
+				r.at.w.Stats.LateResponses++
 				l.back.put(func() {
 					l.questions--
 					answer()

@@ -83,7 +83,7 @@ func (m *marking) ask(step int) {
 			remote(p, m.by, func() {
 				positions[i] = catalog.Position{IncarnationID: member.IncarnationID, Position: a.Position, Boot: a.Boot}
 				if left--; left == 0 {
-					m.answered(step, positions)
+					m.onResponses(step, positions)
 				}
 			})
 		}))
@@ -100,7 +100,7 @@ func remote(from, to *process, f func()) {
 	w.after(ms, func() { w.net.once(from.number, to.number, func() { to.run(f) }) })
 }
 
-func (m *marking) answered(step int, positions []catalog.Position) {
+func (m *marking) onResponses(step int, positions []catalog.Position) {
 	switch step {
 	case marks.StepLook:
 		m.ask(marks.StepHold)

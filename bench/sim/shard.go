@@ -224,8 +224,8 @@ func (s *shardNode) ran(t *engine.Task) {
 type heard struct{ p *process }
 
 // Answer implements engine.Coordinators.
-func (h heard) Answer(a *engine.Answer) {
-	if a.Kind == engine.AnswerWound {
+func (h heard) Answer(a *engine.SagaResponse) {
+	if a.Kind == engine.ResponseWound {
 		h.p.w.Stats.Wounds++
 	}
 	h.p.sagas.Answer(a)

@@ -196,7 +196,7 @@ type Membership struct {
 
 // Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
 // The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
-type Lags struct{ Queued, Choked, Outrun, LateAnswers, LatePromotions, LateHolders, LateSwitchovers int }
+type Lags struct{ Queued, Choked, Outrun, LateResponses, LatePromotions, LateHolders, LateSwitchovers int }
 
 // Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
 // begun for lack of room, and those that were given up for that.

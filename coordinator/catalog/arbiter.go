@@ -10,12 +10,12 @@ const (
 )
 
 // Answer is the answer to a heartbeat.
-type Answer uint8
+type HeartbeatResponse uint8
 
 // The answers to a heartbeat.
 const (
 	// Wait: no answer. The node will send the next heartbeat in time.
-	Wait Answer = iota
+	Wait HeartbeatResponse = iota
 	// Ack: the heartbeat renews the lease.
 	Ack
 	// Stranger: the catalog does not know this member, or this incarnation of it. The node has to join.
@@ -73,7 +73,7 @@ func (a *Arbiter) book(m *Member, now int64) *book {
 
 // Heartbeat takes a heartbeat and returns the answer. Before the call, but after the heartbeat came, the leader
 // must have confirmed that it still leads, and applied all that was committed (ReadIndex).
-func (a *Arbiter) Heartbeat(s *State, id string, incarnation uint64, now int64) Answer {
+func (a *Arbiter) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
 	if a.term == 0 || a.term != s.term {
 		return Wait
 	}

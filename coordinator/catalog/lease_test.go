@@ -92,7 +92,7 @@ func TestArbiter(t *testing.T) {
 		}
 		return entries
 	}
-	beat := func(l string, incarnation uint64, now int64, want Answer) {
+	beat := func(l string, incarnation uint64, now int64, want HeartbeatResponse) {
 		t.Helper()
 		if got := a.Heartbeat(s, id(l), incarnation, now); got != want {
 			t.Fatalf("at %d %s is answered %d, want %d", now, l, got, want)

@@ -73,7 +73,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
 	d := heir.Directory()
-	if answers, as := d.Heir(was.IncarnationID); answers.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
+	if responses, as := d.Heir(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := heir.Cover(within(t), heir.has()); err != nil {

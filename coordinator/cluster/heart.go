@@ -151,8 +151,8 @@ func (c *Cluster) takeBeat(from transport.From, h heartbeat) {
 }
 
 // answerBeat answers a heartbeat, at an epoch of the catalog.
-func (c *Cluster) answerBeat(b beat, answer catalog.Answer, epoch uint64) {
-	a := beatAck{b.seq, answer, epoch}
+func (c *Cluster) answerBeat(b beat, response catalog.HeartbeatResponse, epoch uint64) {
+	a := beatAck{b.seq, response, epoch}
 	if b.id == c.id.ID && b.incarnation == c.incarnation {
 		c.acked(a)
 		return
@@ -170,7 +170,7 @@ func (c *Cluster) heardAck(from transport.From, payload []byte) {
 }
 
 func (c *Cluster) acked(a beatAck) {
-	if a.answer == catalog.Stranger {
+	if a.response == catalog.Stranger {
 		select {
 		case c.join <- struct{}{}:
 		default:

@@ -129,19 +129,19 @@ func (l *leader) acknowledge(beats []beat) {
 	if l.term == 0 {
 		return
 	}
-	answers := make([]catalog.Answer, len(beats))
+	responses := make([]catalog.HeartbeatResponse, len(beats))
 	var epoch uint64
 	l.c.store.with(func(s *catalog.State) {
 		epoch = s.Epoch()
 		for i, b := range beats {
 			if !l.c.withholdsLease(s, b) {
-				answers[i] = l.arbiter.Heartbeat(s, b.id, b.incarnation, l.c.now())
+				responses[i] = l.arbiter.Heartbeat(s, b.id, b.incarnation, l.c.now())
 			}
 		}
 	})
 	for i, b := range beats {
-		if answers[i] != catalog.Wait {
-			l.c.answerBeat(b, answers[i], epoch)
+		if responses[i] != catalog.Wait {
+			l.c.answerBeat(b, responses[i], epoch)
 		}
 	}
 }

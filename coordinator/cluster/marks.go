@@ -39,7 +39,7 @@ func (m RecoveryPoints) Led() *directory.Directory {
 }
 
 // Ask implements marks.Cluster.
-func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Answer, err error) {
+func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Response, err error) {
 	if to.ID == m.Of.store.self {
 		return m.here(ctx, r)
 	}
@@ -53,11 +53,11 @@ func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.R
 	return a, err
 }
 
-func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Answer, error) {
+func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Response, error) {
 	if hooks := m.Of.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
 		return hooks.RecoveryPoint(ctx, r)
 	}
-	return marks.Answer{}, errNoRecoveryPoints
+	return marks.Response{}, errNoRecoveryPoints
 }
 
 // asked answers the leader.

@@ -190,20 +190,20 @@ func (d *decoder) moves() (moves []Move) {
 
 // beatAck answers a heartbeat.
 type beatAck struct {
-	seq    uint64
-	answer catalog.Answer
-	epoch  uint64 // of the catalog when it was given
+	seq      uint64
+	response catalog.HeartbeatResponse
+	epoch    uint64 // of the catalog when it was given
 }
 
 func (a *beatAck) encode() []byte {
 	b := binary.AppendUvarint(nil, a.seq)
-	b = binary.AppendUvarint(b, uint64(a.answer))
+	b = binary.AppendUvarint(b, uint64(a.response))
 	return binary.AppendUvarint(b, a.epoch)
 }
 
 func parseBeatAck(b []byte) (beatAck, error) {
 	d := decoder{b: b}
-	a := beatAck{d.uint(), catalog.Answer(d.below(int(catalog.Stranger) + 1)), d.uint()}
+	a := beatAck{d.uint(), catalog.HeartbeatResponse(d.below(int(catalog.Stranger) + 1)), d.uint()}
 	return a, d.end()
 }
 

@@ -132,7 +132,7 @@ type Hooks struct {
 	// wait for the end of the node's sagas.
 	Farewell func()
 	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
-	RecoveryPoint func(context.Context, marks.Request) (marks.Answer, error)
+	RecoveryPoint func(context.Context, marks.Request) (marks.Response, error)
 }
 
 // complete replaces nil by functions that do nothing.

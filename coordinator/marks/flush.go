@@ -27,16 +27,16 @@ func Flush(ctx context.Context, c Cluster, d *directory.Directory) (Durable, err
 		return m.Disk == 0 || m.State == directory.Down
 	})
 	r := Request{Step: stepOutlast, Mark: catalog.RecoveryPoint{Layout: d.Layout()}}
-	answers, err := askAll(ctx, c, nodes, r)
+	responses, err := askAll(ctx, c, nodes, r)
 	if err == nil {
-		r.Step, r.Mark.Positions = stepSync, positions(nodes, answers)
-		answers, err = askAll(ctx, c, nodes, r)
+		r.Step, r.Mark.Positions = stepSync, positions(nodes, responses)
+		responses, err = askAll(ctx, c, nodes, r)
 	}
 	if err != nil {
 		return Durable{}, err
 	}
 	replicas := map[directory.Number]bool{}
-	for i, a := range answers {
+	for i, a := range responses {
 		replicas[nodes[i].Number] = a.Copies
 	}
 	is := Durable{Primaries: true, Replicas: directory.MaxReplicationFactor - 1}

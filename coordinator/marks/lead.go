@@ -28,7 +28,7 @@ type Cluster interface {
 	// Led returns the directory if this node leads the catalog, else nil.
 	Led() *directory.Directory
 	// Ask calls Node.Answer at a member.
-	Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error)
+	Ask(ctx context.Context, to *directory.Member, r Request) (Response, error)
 }
 
 const (
@@ -96,19 +96,19 @@ func (l *leader) createPoint(ctx context.Context, d *directory.Directory) (wante
 	defer cancel()
 	last := l.Last()
 	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, Layout: d.Layout()}}
-	answers, err := askAll(ctx, l, nodes, r)
-	if slices.ContainsFunc(answers, func(a Answer) bool { return a.Off }) {
+	responses, err := askAll(ctx, l, nodes, r)
+	if slices.ContainsFunc(responses, func(a Response) bool { return a.Off }) {
 		return false, errUnmarked
 	}
-	wanted = slices.ContainsFunc(answers, func(a Answer) bool { return a.Waits })
-	if err != nil || !wanted && slices.Equal(positions(nodes, answers), last.Positions) {
+	wanted = slices.ContainsFunc(responses, func(a Response) bool { return a.Waits })
+	if err != nil || !wanted && slices.Equal(positions(nodes, responses), last.Positions) {
 		return false, err
 	}
 	r.Step = StepHold
-	if answers, err = askAll(ctx, l, nodes, r); err != nil {
+	if responses, err = askAll(ctx, l, nodes, r); err != nil {
 		return false, err // the nodes let go by themselves
 	}
-	r.Step, r.Mark.Positions = StepKeep, positions(nodes, answers)
+	r.Step, r.Mark.Positions = StepKeep, positions(nodes, responses)
 	if _, err = askAll(ctx, l, nodes, r); err != nil {
 		l.hold = min(2*l.hold, maxHold)
 		return false, err
@@ -118,24 +118,24 @@ func (l *leader) createPoint(ctx context.Context, d *directory.Directory) (wante
 }
 
 // askAll asks the nodes at the same time.
-func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request) ([]Answer, error) {
-	answers, errs := make([]Answer, len(nodes)), make([]error, len(nodes))
+func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request) ([]Response, error) {
+	responses, errs := make([]Response, len(nodes)), make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i := range nodes {
 		all.Go(func() {
 			own := r
 			own.To = nodes[i].IncarnationID
-			if answers[i], errs[i] = c.Ask(ctx, &nodes[i], own); errs[i] != nil {
+			if responses[i], errs[i] = c.Ask(ctx, &nodes[i], own); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s: %w", nodes[i].Name, errs[i])
 			}
 		})
 	}
 	all.Wait()
-	return answers, errors.Join(errs...)
+	return responses, errors.Join(errs...)
 }
 
-func positions(nodes []directory.Member, answers []Answer) (all []catalog.Position) {
-	for i, a := range answers {
+func positions(nodes []directory.Member, responses []Response) (all []catalog.Position) {
+	for i, a := range responses {
 		all = append(all, catalog.Position{IncarnationID: nodes[i].IncarnationID, Position: a.Position, Boot: a.Boot})
 	}
 	return all

@@ -37,7 +37,7 @@ func (w *world) Ready(directory.IncarnationID, uint64) bool                 { re
 func (w *world) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) { return true, nil }
 func (w *world) Led() *directory.Directory                                  { return w.d }
 
-func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Answer, error) {
+func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Response, error) {
 	w.asked(int(to.IncarnationID-1), r)
 	return w.nodes[to.IncarnationID-1].Answer(ctx, r)
 }

@@ -31,7 +31,7 @@ const (
 )
 
 // Answer is a node's, as JSON too.
-type Answer struct {
+type Response struct {
 	Position, Boot uint64 // see catalog.Position
 	Waits          bool   // it needs another mark even if nothing has changed
 	Off            bool   // it takes no part
@@ -73,24 +73,24 @@ var (
 )
 
 // Answer carries out a step.
-func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
+func (n *Node) Answer(ctx context.Context, r Request) (Response, error) {
 	switch {
 	case r.Step == StepKeep && !n.release(r.Round):
-		return Answer{}, errLate
+		return Response{}, errLate
 	case r.Step == StepLook && !n.Disk.RecoveryPointsEnabled():
-		return Answer{Off: true}, nil
+		return Response{Off: true}, nil
 	case !n.Disk.Ready(r.To, r.Mark.Layout):
-		return Answer{}, errUnready
+		return Response{}, errUnready
 	case r.Step == StepKeep, r.Step == stepSync:
 		replicas, err := n.Disk.Keep(ctx, &r.Mark)
-		return Answer{Copies: replicas}, err
+		return Response{Copies: replicas}, err
 	case r.Step == stepOutlast:
-		return Answer{Position: n.Log.Last()}, n.Outlast(ctx)
+		return Response{Position: n.Log.Last()}, n.Outlast(ctx)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.next = max(n.next, r.Mark.Number+1); r.Step == StepLook {
-		return Answer{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
+		return Response{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
 	}
 	if n.held != nil {
 		n.held.Close()
@@ -102,7 +102,7 @@ func (n *Node) Answer(ctx context.Context, r Request) (Answer, error) {
 	} else {
 		time.AfterFunc(hold, release)
 	}
-	return Answer{Position: n.held.From(), Boot: n.Boot}, nil
+	return Response{Position: n.held.From(), Boot: n.Boot}, nil
 }
 
 // release lets output go that was held back for a round; false: it has gone before.

@@ -70,7 +70,7 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 type quiet struct{}
 
 func (quiet) Notify(int, engine.Class, string, []byte) {}
-func (quiet) Answer(*engine.Answer)                    {}
+func (quiet) Answer(*engine.SagaResponse)              {}
 
 // boot starts a node's process, whose shard is closed and empty.
 func (w *world) boot(n *node) {

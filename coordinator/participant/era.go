@@ -131,11 +131,11 @@ const keptReplies = 16 << 10
 
 // retire gives back the memory of a participant that has been forgotten, unless its era or its shards still name it.
 func (p *participant) retire() {
-	if max(cap(p.answer.Out), cap(p.locks)) > keptReplies || p.listed || p.ending.Load() {
+	if max(cap(p.response.Out), cap(p.locks)) > keptReplies || p.listed || p.ending.Load() {
 		return
 	}
 	*p = participant{
-		answer: engine.Answer{Out: p.answer.Out[:0], Ends: p.answer.Ends[:0]}, branches: p.branches[:0],
+		response: engine.SagaResponse{Out: p.response.Out[:0], Ends: p.response.Ends[:0]}, branches: p.branches[:0],
 		round: round{marks: p.marks[:0]}, vote: vote{undecided: p.undecided[:0]}, record: record{locks: p.locks[:0]},
 	}
 	spare.Put(p)

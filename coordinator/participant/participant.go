@@ -15,9 +15,9 @@ type participant struct {
 	saga     engine.SagaID
 	attempt  uint64
 	state    state
-	heard    int64         // when the coordinator last said something, by this node's clock
-	branches []engine.Work // the shards on which it has a branch, and their epochs
-	answer   engine.Answer // to the last round
+	heard    int64               // when the coordinator last said something, by this node's clock
+	branches []engine.Work       // the shards on which it has a branch, and their epochs
+	response engine.SagaResponse // to the last round
 	round
 	vote
 	record
@@ -87,29 +87,29 @@ func (p *participant) begin(o *engine.SagaRequest) []engine.Work {
 	if p.confirms = p.prepared; len(o.Prepare) > 0 {
 		p.prepared, p.undecided = true, append(p.undecided[:0], o.Prepare...)
 	}
-	p.answer = engine.Answer{Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.answer.Out[:0], Ends: p.answer.Ends[:0]}
+	p.response = engine.SagaResponse{Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0]}
 	return work
 }
 
 // collect takes the result of a task that has been handed out.
 func (p *participant) collect(t *engine.Task) {
 	if t.Result != engine.Waiting {
-		p.answer.Out, p.answer.Ends, p.budget = t.Out, t.Ends, t.Budget
+		p.response.Out, p.response.Ends, p.budget = t.Out, t.Ends, t.Budget
 		p.count(t)
 	}
-	p.marks = append(p.marks, mark{len(p.answer.Out), len(p.answer.Ends)})
+	p.marks = append(p.marks, mark{len(p.response.Out), len(p.response.Ends)})
 }
 
 func (p *participant) count(t *engine.Task) {
-	p.answer.Errs += t.Errs
-	p.answer.Wrote, p.wrote = p.answer.Wrote || t.Wrote, p.wrote || t.Wrote
+	p.response.Errs += t.Errs
+	p.response.Wrote, p.wrote = p.response.Wrote || t.Wrote, p.wrote || t.Wrote
 	if t.Result != engine.Ran && p.result != engine.Failed {
 		p.result = t.Result
 	}
 }
 
 // complete ends a round all of whose tasks have ended, and returns the answer.
-func (p *participant) complete() *engine.Answer {
+func (p *participant) complete() *engine.SagaResponse {
 	for _, t := range p.late {
 		p.count(t)
 	}
@@ -119,19 +119,19 @@ func (p *participant) complete() *engine.Answer {
 	p.state = ran
 	switch p.result {
 	case engine.Ran:
-		p.answer.Kind = engine.AnswerRan
-		return &p.answer
+		p.response.Kind = engine.ResponseRan
+		return &p.response
 	case engine.Failed:
-		p.answer.Kind = engine.AnswerFailed
+		p.response.Kind = engine.ResponseFailed
 	case engine.TooLarge:
-		p.answer.Kind, p.answer.Out, p.answer.Ends = engine.AnswerTooLarge, nil, nil
+		p.response.Kind, p.response.Out, p.response.Ends = engine.ResponseTooLarge, nil, nil
 	case engine.Doubtful:
-		p.answer.Kind = engine.AnswerDoubt
+		p.response.Kind = engine.ResponseInDoubt
 	default:
-		p.answer.Kind = engine.AnswerElsewhere
+		p.response.Kind = engine.ResponseWrongNode
 	}
 	p.prepared = p.prepared && p.bound
-	return &p.answer
+	return &p.response
 }
 
 // assemble puts the replies into the order of the tasks.
@@ -152,28 +152,28 @@ func (p *participant) assemble() {
 			late = late[1:]
 			continue
 		}
-		add(last.out, p.answer.Out[last.out:m.out], p.answer.Ends[last.ends:m.ends])
+		add(last.out, p.response.Out[last.out:m.out], p.response.Ends[last.ends:m.ends])
 		last = m
 	}
-	p.answer.Out, p.answer.Ends, p.late = out, ends, nil
+	p.response.Out, p.response.Ends, p.late = out, ends, nil
 }
 
 // repeat returns what is to be said to an order that has come before.
-func (p *participant) repeat(o *engine.SagaRequest) *engine.Answer {
+func (p *participant) repeat(o *engine.SagaRequest) *engine.SagaResponse {
 	switch {
 	case p.state == aborted, p.state == committed && o.Round != p.number:
 		return p.outcome()
 	case p.state == running, o.Round != p.number:
 		return nil
 	}
-	return p.answer.Own() // who has asked before may still be reading it
+	return p.response.Own() // who has asked before may still be reading it
 }
 
 // outcome returns the answer that tells how the attempt has ended.
-func (p *participant) outcome() *engine.Answer {
-	a := &engine.Answer{Kind: engine.AnswerAborted, Saga: p.saga, Attempt: p.attempt}
+func (p *participant) outcome() *engine.SagaResponse {
+	a := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
 	if p.state == committed {
-		a.Kind, a.Kept = engine.AnswerCommitted, p.pinned
+		a.Kind, a.Kept = engine.ResponseCommitted, p.pinned
 	}
 	return a
 }

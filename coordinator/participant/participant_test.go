@@ -71,7 +71,7 @@ func answer(t *engine.Task) {
 	t.Ends, t.Result, t.Wrote = append(t.Ends, len(t.Out)), engine.Ran, true
 }
 
-func (n *node) Tell(a *engine.Answer) { n.told = append(n.told, text(a)) }
+func (n *node) Tell(a *engine.SagaResponse) { n.told = append(n.told, text(a)) }
 
 func (n *node) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
 	o.Now = n.net.now
@@ -94,15 +94,15 @@ func (n *node) Heir(p directory.IncarnationID) (directory.IncarnationID, Standin
 	return p, n.Standing(p)
 }
 
-func text(a *engine.Answer) string {
+func text(a *engine.SagaResponse) string {
 	if a == nil {
 		return ""
 	}
-	name := map[engine.AnswerKind]string{
-		engine.AnswerRan: "ran", engine.AnswerFailed: "failed", engine.AnswerElsewhere: "elsewhere", engine.AnswerCommitted: "committed",
-		engine.AnswerAborted: "aborted", engine.AnswerWaits: "waits",
+	name := map[engine.ResponseKind]string{
+		engine.ResponseRan: "ran", engine.ResponseFailed: "failed", engine.ResponseWrongNode: "elsewhere", engine.ResponseCommitted: "committed",
+		engine.ResponseAborted: "aborted", engine.ResponseWaiting: "waits",
 	}[a.Kind]
-	if a.Kind == engine.AnswerRan {
+	if a.Kind == engine.ResponseRan {
 		from := 0
 		for _, end := range a.Ends {
 			name += " " + string(a.Out[from:end])

@@ -20,7 +20,7 @@ type Host interface {
 	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
-	Tell(a *engine.Answer)
+	Tell(a *engine.SagaResponse)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
 	Ask(to directory.IncarnationID, o *engine.SagaRequest)
 	// Standing tells what is known of a process.
@@ -86,7 +86,7 @@ func (n *Participants) stripe(id engine.SagaID) *stripe {
 
 // Take carries out an order. It returns the answer if that is known at once, which is valid
 // until the coordinator's next order to this participant. Else it is told later, if there is any.
-func (n *Participants) Take(o *engine.SagaRequest) *engine.Answer {
+func (n *Participants) Take(o *engine.SagaRequest) *engine.SagaResponse {
 	if n.asleep.Load() {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (n *Participants) Take(o *engine.SagaRequest) *engine.Answer {
 }
 
 // run begins a round, or answers again if it is over.
-func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.Answer {
+func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
 	era := s.era(n.process(o.Saga))
 	era.hear(s, o.Era) // first, as that may forget this saga's last attempt
@@ -139,7 +139,7 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.Answer {
 	}
 	if p == nil && o.Round != 1 {
 		s.mu.Unlock()
-		return &engine.Answer{Kind: engine.AnswerElsewhere, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
+		return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
 	}
 	if p == nil {
 		p = newParticipant(o)
@@ -151,7 +151,7 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.Answer {
 		return p.repeat(o)
 	}
 	work := p.begin(o)
-	p.answer.From = n.host.Self() // The answer must not be written after the lock is released, because Tick copies it.
+	p.response.From = n.host.Self() // The answer must not be written after the lock is released, because Tick copies it.
 	if p.logged {
 		p.add(o.Work)
 	}
@@ -163,7 +163,7 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.Answer {
 }
 
 // handOut gives each shard its task.
-func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.Answer {
+func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.SagaResponse {
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
@@ -174,7 +174,7 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest,
 			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
 			First: o.Round == 1 || !p.has(w.Shard), Proto: o.Proto, Shares: o.Shares, Mute: o.Mute,
 			Allowance: o.Allowance, Done: n.done,
-			Outcome: engine.Outcome{Out: p.answer.Out, Ends: p.answer.Ends, Budget: p.budget},
+			Outcome: engine.Outcome{Out: p.response.Out, Ends: p.response.Ends, Budget: p.budget},
 		}
 		if t.First {
 			p.branches = append(p.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})
@@ -203,9 +203,9 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest,
 
 // complete ends a round, and returns the answer. It leaves the node once the log is safe, which says
 // that p is prepared.
-func (n *Participants) complete(p *participant) *engine.Answer {
+func (n *Participants) complete(p *participant) *engine.SagaResponse {
 	a := p.complete()
-	if p.logged && p.prepared && !p.made && a.Kind == engine.AnswerRan {
+	if p.logged && p.prepared && !p.made && a.Kind == engine.ResponseRan {
 		n.host.Log().Prepare(n.id(p), p.about())
 		p.made = true
 	}
@@ -244,7 +244,7 @@ func (n *Participants) finished(t *engine.Task) {
 }
 
 // commit makes the attempt's changes final.
-func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.Answer {
+func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
 	s.era(n.process(o.Saga)).hear(s, o.Era)
 	p, kept := s.find(o), o.Keep
@@ -274,11 +274,11 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.Answer {
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
-	return &engine.Answer{Kind: engine.AnswerCommitted, Saga: o.Saga, Attempt: o.Attempt, Kept: kept}
+	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: o.Saga, Attempt: o.Attempt, Kept: kept}
 }
 
 // abort takes the attempt's changes back, unless its participants decide among themselves.
-func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.Answer {
+func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	how := engine.TaskAbort
 	if o.Again {
 		how = engine.TaskRetry
@@ -302,14 +302,14 @@ func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.Answer {
 		return nil
 	case p != nil && p.attempt > o.Attempt:
 		s.mu.Unlock()
-		return &engine.Answer{Kind: engine.AnswerAborted, Saga: o.Saga, Attempt: o.Attempt}
+		return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
 	}
 	before := s.refuse(n, o, false)
 	s.mu.Unlock()
 	if before != nil {
 		n.end(before, how, o.Now)
 	}
-	return &engine.Answer{Kind: engine.AnswerAborted, Saga: o.Saga, Attempt: o.Attempt}
+	return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
 }
 
 // end ends the branches of a participant.

@@ -226,14 +226,14 @@ func (n *Participants) remind(s *stripe, id engine.SagaID, now int64) {
 }
 
 // says returns what the coordinator is to hear again.
-func (p *participant) says() *engine.Answer {
+func (p *participant) says() *engine.SagaResponse {
 	switch {
 	case p.ended():
 		return p.outcome()
 	case p.state == running: // its shards tell what it waits for
-		return &engine.Answer{Kind: engine.AnswerWaits, Saga: p.saga, Attempt: p.attempt}
+		return &engine.SagaResponse{Kind: engine.ResponseWaiting, Saga: p.saga, Attempt: p.attempt}
 	}
-	return p.answer.Own()
+	return p.response.Own()
 }
 
 // resolve ends a participant without its coordinator: it aborts, or asks the others. s.mu is

@@ -23,12 +23,12 @@ type courier struct {
 	n            *localNode
 	c            *saga.Coordinator
 	participants *participant.Participants
-	answers      []*engine.Answer
+	answers      []*engine.SagaResponse
 	kinds        []string // of the orders, as "run 2": with so many steps
 	reply        string
 }
 
-func (d *courier) SendRequest(_ directory.Number, _ directory.IncarnationID, o *engine.SagaRequest) *engine.Answer {
+func (d *courier) SendRequest(_ directory.Number, _ directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Prepare) > 0 {
 		kind = "prepare"
@@ -53,7 +53,7 @@ func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.Do(t) }
 func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // Tell implements participant.Host.
-func (d *courier) Tell(a *engine.Answer) { d.Answer(a) }
+func (d *courier) Tell(a *engine.SagaResponse) { d.Answer(a) }
 
 // Ask implements participant.Host.
 func (d *courier) Ask(directory.IncarnationID, *engine.SagaRequest) { panic("nobody is to be asked") }
@@ -72,9 +72,9 @@ func (d *courier) Missing() bool { return false }
 // Log implements participant.Host.
 func (d *courier) Log() *changelog.Log { return nil }
 
-func (d *courier) Answer(a *engine.Answer) { d.answers = append(d.answers, a.Own()) }
-func (d *courier) Post(func())             { panic("nothing is to be posted") }
-func (d *courier) Blocked(*saga.Blocked)   { panic("nobody is to be blocked") }
+func (d *courier) Answer(a *engine.SagaResponse) { d.answers = append(d.answers, a.Own()) }
+func (d *courier) Post(func())                   { panic("nothing is to be posted") }
+func (d *courier) Blocked(*saga.Blocked)         { panic("nobody is to be blocked") }
 func (d *courier) Reply(out *reply.Writer, _ []func()) {
 	d.kinds = append(d.kinds, "reply")
 	d.reply = flat(out)
@@ -105,7 +105,7 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 		a := d.answers[0]
 		d.answers = d.answers[1:]
 		a.From = d.Self()
-		d.c.Answer(a)
+		d.c.HandleResponse(a)
 	}
 	if !d.c.Ended() {
 		n.t.Fatalf("%s has not ended", args)

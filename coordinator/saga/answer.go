@@ -9,11 +9,11 @@ import (
 )
 
 // Answer takes an answer of a participant.
-func (c *Coordinator) Answer(a *engine.Answer) {
+func (c *Coordinator) HandleResponse(a *engine.SagaResponse) {
 	if a.Attempt != c.attempt && a.Attempt != 0 || c.phase == ended {
 		return
 	}
-	if a.Kind == engine.AnswerWound {
+	if a.Kind == engine.ResponseWound {
 		c.wounded = true
 	} else if i := c.links.from(a.From, c.env); i >= 0 {
 		c.take(i, a)
@@ -31,37 +31,37 @@ func (c *Coordinator) yield() {
 
 // take notes what a participant has answered, or why it will not. What follows from that is
 // for proceed.
-func (c *Coordinator) take(i int, a *engine.Answer) {
+func (c *Coordinator) take(i int, a *engine.SagaResponse) {
 	l := &c.links[i]
 	switch a.Kind {
-	case engine.AnswerWaits:
+	case engine.ResponseWaiting:
 		l.stuck = l.waiting && l.kind == engine.RequestRun
-	case engine.AnswerRan:
+	case engine.ResponseRan:
 		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			l.wrote, c.errs = l.wrote || a.Wrote, c.errs+a.Errs
 			l.out, l.ends = c.keep(a)
 		}
-	case engine.AnswerFailed:
+	case engine.ResponseFailed:
 		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.stepFailed()
 		}
-	case engine.AnswerElsewhere:
+	case engine.ResponseWrongNode:
 		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.moved, c.over = true, true
 		}
-	case engine.AnswerDoubt:
+	case engine.ResponseInDoubt:
 		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.failure, c.over = ErrDown, true
 		}
-	case engine.AnswerTooLarge:
+	case engine.ResponseTooLarge:
 		if a.Round == l.round && c.settle(l, engine.RequestRun) {
 			c.exceeded()
 		}
-	case engine.AnswerAborted:
+	case engine.ResponseAborted:
 		c.abortedAt(l)
-	case engine.AnswerCommitted:
+	case engine.ResponseCommitted:
 		c.committedAt(l, a.Kept)
-	case engine.AnswerLost, engine.AnswerDown, engine.AnswerUnreachable, engine.AnswerCut:
+	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned:
 		c.missed(l, a.Kind)
 	}
 }
@@ -90,7 +90,7 @@ func (c *Coordinator) settle(l *link, kind engine.RequestKind) bool {
 }
 
 // missed is where an order has not reached its participant.
-func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
+func (c *Coordinator) missed(l *link, why engine.ResponseKind) {
 	switch {
 	case c.phase < committing:
 		c.settle(l, l.kind)
@@ -99,9 +99,9 @@ func (c *Coordinator) missed(l *link, why engine.AnswerKind) {
 			c.failure = ErrDown
 		}
 		c.over = true
-	case why != engine.AnswerLost && c.phase == committing:
+	case why != engine.ResponseLost && c.phase == committing:
 		c.keepFor(l)
-	case why == engine.AnswerUnreachable: // it will be reached, or be down or cut off
+	case why == engine.ResponseUnreachable: // it will be reached, or be down or cut off
 	default: // it is gone, or asks this node when it is back, and is told to abort
 		c.settle(l, l.kind)
 	}

@@ -291,20 +291,20 @@ func (c *scriptCaller) reject(info *command.Info, why reply.Error, w *reply.Writ
 }
 
 // note keeps a call and its answer for the statistics.
-func (c *scriptCaller) note(call ScriptCall, answer []byte) {
+func (c *scriptCaller) note(call ScriptCall, response []byte) {
 	if len(c.calls) == maxCalls {
 		return
 	}
-	if call.Failed = len(answer) > 0 && answer[0] == '-'; call.Failed {
-		code := answer[:bytes.IndexAny(answer, " \r")]
+	if call.Failed = len(response) > 0 && response[0] == '-'; call.Failed {
+		code := response[:bytes.IndexAny(response, " \r")]
 		call.Error = slices.Concat(code, []byte(" \r\n"))
 	}
 	c.calls = append(c.calls, call)
 }
 
 // passedOn forgets the error of the last call if the script's own reply is that error, as the reply is counted.
-func (c *scriptCaller) passedOn(answer []byte) {
-	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(answer, bytes.TrimSpace(c.calls[n].Error)) {
+func (c *scriptCaller) passedOn(response []byte) {
+	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
 		c.calls[n].Error = nil
 	}
 }

@@ -96,7 +96,7 @@ func (m *memory) Memory() int {
 }
 
 // keep returns an answer's replies for as long as they are needed.
-func (m *memory) keep(a *engine.Answer) (out []byte, ends []int) {
+func (m *memory) keep(a *engine.SagaResponse) (out []byte, ends []int) {
 	n, k := len(m.replies), len(m.ends)
 	m.replies, m.ends = append(m.replies, a.Out...), append(m.ends, a.Ends...)
 	return m.replies[n:len(m.replies):len(m.replies)], m.ends[k:len(m.ends):len(m.ends)]

@@ -278,7 +278,7 @@ func (c *Coordinator) dispatch(i int, o *engine.SagaRequest) {
 	before := l.reached
 	l.reached = true // also if this panics
 	if a := c.port.SendRequest(l.to, l.incarnation, o); a != nil {
-		l.reached = before || a.Kind < engine.AnswerLost
+		l.reached = before || a.Kind < engine.ResponseLost
 		c.take(i, a)
 	} else if o.Kind == engine.RequestRun {
 		l.sent = true

@@ -46,8 +46,8 @@ func (d *digest) mix(b []byte) {
 }
 
 // entries mixes the entries of a stream, as XRANGE has answered them.
-func (d *digest) entries(answer []byte) {
-	all, rest := reply.Parse(answer)
+func (d *digest) entries(response []byte) {
+	all, rest := reply.Parse(response)
 	for range all.Len {
 		var v reply.Value
 		_, rest = reply.Parse(rest)

@@ -181,11 +181,11 @@ func functionStatsHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	}
 }
 
-func readFunctionCall(answer []byte) (call *saga.FunctionCall, millis int64) {
-	if answer == nil {
+func readFunctionCall(response []byte) (call *saga.FunctionCall, millis int64) {
+	if response == nil {
 		return nil, 0
 	}
-	reply.Elements(answer, func(v reply.Value) {
+	reply.Elements(response, func(v reply.Value) {
 		switch {
 		case v.Kind == ':':
 			millis = v.Int

@@ -43,8 +43,8 @@ func infoOfNodes(s *session.Session, r *session.LocalCall) {
 }
 
 // addNode adds the figures that a node has answered with; false: it has none, or another directory.
-func (w *report) addNode(answer []byte, epoch uint64) bool {
-	v, rest := reply.Parse(answer)
+func (w *report) addNode(response []byte, epoch uint64) bool {
+	v, rest := reply.Parse(response)
 	if v.Len != 2 {
 		return false
 	}

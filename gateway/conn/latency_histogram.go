@@ -64,10 +64,10 @@ func latencyHistogramHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 // addHistograms adds what another node has answered.
-func addHistograms(all map[string]*session.Histogram, answer []byte) {
+func addHistograms(all map[string]*session.Histogram, response []byte) {
 	var h *session.Histogram
 	bucket := int64(-1)
-	reply.Elements(answer, func(v reply.Value) {
+	reply.Elements(response, func(v reply.Value) {
 		switch {
 		case v.Kind == '$':
 			if h = all[string(v.Bulk)]; h == nil {

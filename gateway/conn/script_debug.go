@@ -82,13 +82,13 @@ func (d *debugger) Take(s *session.Session, r *session.LocalCall) {
 		}
 		d.turns <- turn
 	}, func(r *session.LocalCall, v any) {
-		answer := v.(debugReply)
-		r.Out.Array(len(answer.lines))
-		for _, line := range answer.lines {
+		response := v.(debugReply)
+		r.Out.Array(len(response.lines))
+		for _, line := range response.lines {
 			r.Out.Simple(line)
 		}
-		if answer.last != nil {
-			r.Out.Raw(answer.last.Buf)
+		if response.last != nil {
+			r.Out.Raw(response.last.Buf)
 			s.Conn.CloseAfterReply()
 		}
 	})

@@ -183,9 +183,9 @@ func slowlogGetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // readSlow reads another node's answer.
-func readSlow(answer []byte) (list []session.SlowCommand) {
+func readSlow(response []byte) (list []session.SlowCommand) {
 	var values []reply.Value
-	reply.Elements(answer, func(v reply.Value) { values = append(values, v) })
+	reply.Elements(response, func(v reply.Value) { values = append(values, v) })
 	for len(values) >= slowFields {
 		c := session.SlowCommand{
 			ID: uint64(values[0].Int), Began: values[1].Int, Took: values[2].Int,

@@ -229,10 +229,10 @@ func (w *watcher) gather(ctx context.Context, step, since int64, more ...string)
 		words = append(words, []byte(word))
 	}
 	all := []figures.Node{*conn.Figures(w.srv, words)}
-	answers := make(chan session.Answers, 1)
-	w.srv.Ask(w.srv.Others(), w.ask, words, nil, func(a session.Answers) { answers <- a })
+	responses := make(chan session.Answers, 1)
+	w.srv.Ask(w.srv.Others(), w.ask, words, nil, func(a session.Answers) { responses <- a })
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		eachNode(a, func(f *figures.Node) { all = append(all, *f) })
 	case <-ctx.Done():
 	}

@@ -25,7 +25,7 @@ const (
 
 type question struct{ What, Name, Value string }
 
-type answer struct {
+type peerResponse struct {
 	Status Status
 	Error  string
 }
@@ -55,7 +55,7 @@ func (im *Importer) askNode(ctx context.Context, node directory.Number, q questi
 	if err != nil {
 		return Status{}, fmt.Errorf("the import stands still, as %w (number %d): start that node, or `troupe import stop` and begin again", err, node)
 	}
-	var a answer
+	var a peerResponse
 	if err = json.Unmarshal(text, &a); err == nil && a.Error != "" {
 		err = errors.New(a.Error)
 	}
@@ -70,7 +70,7 @@ func (im *Importer) hear(_ directory.Number, content []byte, send func([]byte)) 
 	}
 	go func() {
 		st, err := im.answer(q)
-		a := answer{Status: st}
+		a := peerResponse{Status: st}
 		if err != nil {
 			a.Error = err.Error()
 		}

@@ -35,11 +35,11 @@ func TestLongAnswer(t *testing.T) {
 		for c.acknowledge() == nil {
 		}
 	}()
-	answer := bytes.Repeat([]byte{'x'}, maxTail)
-	go c.tell(answer)
+	response := bytes.Repeat([]byte{'x'}, maxTail)
+	go c.tell(response)
 	select {
 	case got := <-l.asked:
-		if !bytes.Equal(got, answer) {
+		if !bytes.Equal(got, response) {
 			t.Error("acknowledgements are inside the answer")
 		}
 	case <-l.over:

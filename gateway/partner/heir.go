@@ -88,11 +88,11 @@ func (h promoter) answer(c *localReplica, kind byte, question []byte) []byte {
 	if json.Unmarshal(question, &s) != nil || s.Of == c.of.IncarnationID {
 		return nil
 	}
-	answer, ok := takeover.Answer(c.standby, h.replicaOf(s.Of), &s, kind == frameInherit)
+	response, ok := takeover.Answer(c.standby, h.replicaOf(s.Of), &s, kind == frameInherit)
 	if !ok {
 		return nil
 	}
-	b, _ := json.Marshal(answer) // numbers and bytes never fail
+	b, _ := json.Marshal(response) // numbers and bytes never fail
 	return b
 }
 
@@ -103,7 +103,7 @@ type holder struct {
 }
 
 // Ask implements takeover.Link.
-func (h holder) Request(s *takeover.Share, inherit bool) (answer takeover.Share, ok bool) {
+func (h holder) Request(s *takeover.Share, inherit bool) (response takeover.Share, ok bool) {
 	defer time.AfterFunc(shareFor, func() { h.l.fail(errSilent) }).Stop()
 	kind := byte(frameTail)
 	if inherit {
@@ -111,8 +111,8 @@ func (h holder) Request(s *takeover.Share, inherit bool) (answer takeover.Share,
 	}
 	b, _ := json.Marshal(s) // numbers and bytes never fail
 	b, err := h.l.request(h.p.ctx, append([]byte{kind}, b...)...)
-	ok = err == nil && json.Unmarshal(b, &answer) == nil
-	return answer, ok
+	ok = err == nil && json.Unmarshal(b, &response) == nil
+	return response, ok
 }
 
 // End implements takeover.Link.

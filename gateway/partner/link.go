@@ -47,7 +47,7 @@ const (
 	// handedBytes is the length of a frameHanded.
 	handedBytes = 1 + 4
 	// maxAnswer bounds frames from the partner.
-	maxAnswer = 2 * maxTail
+	maxResponse = 2 * maxTail
 )
 
 const (
@@ -223,7 +223,7 @@ func (l *link) take(_ *netloop.Conn, b []byte) (used int, err error) {
 	position := uint64(0)
 	for len(b)-used >= lengthBytes {
 		size := int(binary.LittleEndian.Uint32(b[used:]))
-		if size == 0 || size > maxAnswer {
+		if size == 0 || size > maxResponse {
 			return 0, errFrame
 		}
 		if len(b)-used < lengthBytes+size {

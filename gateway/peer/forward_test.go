@@ -329,7 +329,7 @@ func TestTurns(t *testing.T) {
 
 // What a peer must not say on a stream that this node has dialled ends the stream.
 func TestBadAnswers(t *testing.T) {
-	ran := wire.AppendAnswer(nil, &engine.Answer{Kind: engine.AnswerRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
+	ran := wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
 	for name, in := range map[string][]byte{
 		"a reply to nothing":       encode(kindReply, 1, []byte("+OK\r\n")),
 		"a refusal of nothing":     encode(kindRefused, 1, []byte{0}),
@@ -338,11 +338,11 @@ func TestBadAnswers(t *testing.T) {
 		"an order":                 encode(kindSagaRequest, 1, []byte{0}),
 		"a hello":                  encode(kindHello, 1, nil),
 		"a second welcome":         welcome(nil, nil),
-		"an answer that is cut":    encode(kindAnswer, 0, ran[:len(ran)-1]),
+		"an answer that is cut":    encode(kindSagaResponse, 0, ran[:len(ran)-1]),
 		"garbage":                  []byte("what is this, and what am I to do with it?"),
 		"zeros":                    make([]byte, 16),
 		"an announced large one":   binary.LittleEndian.AppendUint32(nil, MaxFrame+1),
-		"an answer of nonexistent": encode(kindAnswer, 0, wire.AppendAnswer(nil, &engine.Answer{Kind: engine.AnswerHanded, Shard: shards})),
+		"an answer of nonexistent": encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, p, r, _ := withPuppet(t, options{})

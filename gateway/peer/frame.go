@@ -15,7 +15,7 @@ const (
 	// From the node that has dialled.
 	kindRequest      // a command on one key
 	kindSagaRequest  // to a participant
-	kindAnswer       // to a coordinator; also the other way, see engine.Order.Sink
+	kindSagaResponse // to a coordinator; also the other way, see engine.Order.Sink
 	kindRemoveWaiter // a waiter that waits no more
 	kindUnwatch      // a watch that is over
 	kindTell         // a message on a topic

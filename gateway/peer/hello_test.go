@@ -77,8 +77,8 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 	for _, k := range []kind{kindHello, kindLog} {
 		r := dialUnauthenticated(t, n)
 		r.send(greeting(n, d, 2, 1).append(nil, k))
-		if answer, _ := io.ReadAll(r.Conn); len(answer) > 0 {
-			t.Errorf("kind %d is answered with %q", k, answer)
+		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
+			t.Errorf("kind %d is answered with %q", k, response)
 		}
 	}
 	// This is what a node sees if a process relays a handshake that was meant for another one.

@@ -42,7 +42,7 @@ func TestHostileFrames(t *testing.T) {
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)), encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindRemoveWaiter, 0, gone.append(nil)), encode(kindUnwatch, 0, gone.append(nil)),
 		encode(kindTell, 1<<laneBits, []byte{'x'}), encode(kindAsk, 1, []byte{'x'}),
-		encode(kindAnswer, 0, wire.AppendAnswer(nil, &engine.Answer{Kind: engine.AnswerAborted, Saga: 9, Attempt: 1})),
+		encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
 	}
 	whole := slices.Concat(frames...)
 	for i := range whole {

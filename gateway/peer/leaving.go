@@ -60,8 +60,8 @@ func (n *Net) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
 }
 
 // Answer implements coordinator.Peers.
-func (n *Net) Answer(to directory.Number, a *engine.Answer) bool {
-	return n.send(to, uint64(a.Saga)>>sagaSpread, kindAnswer, wire.AppendAnswer(nil, a))
+func (n *Net) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
+	return n.send(to, uint64(a.Saga)>>sagaSpread, kindSagaResponse, wire.AppendSagaResponse(nil, a))
 }
 
 // sagaSpread is how many low bits of a saga's identity are its node's. The others spread sagas over loops.

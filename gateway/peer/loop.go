@@ -37,8 +37,8 @@ type Loop struct {
 	lane uint64 // of its messages, 0: it has none of its own
 	ways map[directory.Number]*way
 
-	answer engine.Answer // memory for the answers that arrive
-	runner *saga.Runner  // runs calls of other nodes, nil: there was none yet
+	response engine.SagaResponse // memory for the answers that arrive
+	runner   *saga.Runner        // runs calls of other nodes, nil: there was none yet
 }
 
 // Emitter has output to send at the end of a turn.

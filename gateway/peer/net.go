@@ -25,10 +25,10 @@ import (
 type Sagas interface {
 	// Order carries out an order, of which nothing is kept. The answer is nil if it comes
 	// later, or if there is none.
-	HandleRequest(o *engine.SagaRequest) *engine.Answer
+	HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
 	// TakeOn is called on the event loop that has these streams. The answer is valid
 	// during the call.
-	TakeOn(loop any, a *engine.Answer)
+	TakeOn(loop any, a *engine.SagaResponse)
 }
 
 // Options make a Net.

@@ -150,11 +150,11 @@ func TestMail(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		var mu sync.Mutex
 		var got []string
-		hear := func(from directory.Number, content []byte, answer func([]byte)) error {
+		hear := func(from directory.Number, content []byte, response func([]byte)) error {
 			mu.Lock()
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%d %s", from, content))
-			if answer != nil {
+			if response != nil {
 				t.Error("a message wants an answer")
 			}
 			return nil
@@ -195,27 +195,27 @@ func TestMail(t *testing.T) {
 func TestAsk(t *testing.T) {
 	const topic Topic = 'A'
 	eachDriver(t, func(t *testing.T, portable bool) {
-		answer := func(_ directory.Number, content []byte, answer func([]byte)) error {
+		response := func(_ directory.Number, content []byte, response func([]byte)) error {
 			own := append([]byte("you said "), content...)
 			if strings.HasPrefix(string(content), "slow") {
-				go func() { time.Sleep(time.Millisecond); answer(own) }()
+				go func() { time.Sleep(time.Millisecond); response(own) }()
 			} else {
-				answer(own)
+				response(own)
 			}
 			return nil
 		}
-		nodes, _ := cluster(t, 2, options{portable: portable, topics: map[Topic]Listener{topic: answer}})
+		nodes, _ := cluster(t, 2, options{portable: portable, topics: map[Topic]Listener{topic: response}})
 		const count = 200
-		answers := make(chan string, 2*count)
+		responses := make(chan string, 2*count)
 		for i := range count {
 			text := fmt.Sprint([]string{"quick ", "slow "}[i%2], i)
-			nodes[0].net.Ask(2, topic, []byte(text), func(answer []byte, ok bool) {
-				answers <- fmt.Sprintf("%s: %s %v", text, answer, ok)
+			nodes[0].net.Ask(2, topic, []byte(text), func(response []byte, ok bool) {
+				responses <- fmt.Sprintf("%s: %s %v", text, response, ok)
 			})
 		}
 		for range count {
 			select {
-			case got := <-answers:
+			case got := <-responses:
 				text, rest, _ := strings.Cut(got, ": ")
 				if rest != "you said "+text+" true" {
 					t.Error(got)
@@ -224,11 +224,11 @@ func TestAsk(t *testing.T) {
 				t.Fatal("no answer")
 			}
 		}
-		nodes[0].net.Ask(3, topic, nil, func(_ []byte, ok bool) { answers <- fmt.Sprint(ok) })
-		if got := <-answers; got != "false" {
+		nodes[0].net.Ask(3, topic, nil, func(_ []byte, ok bool) { responses <- fmt.Sprint(ok) })
+		if got := <-responses; got != "false" {
 			t.Errorf("nobody answers %s", got)
 		}
-		if len(answers) > 0 {
+		if len(responses) > 0 {
 			t.Error("answered twice")
 		}
 	})

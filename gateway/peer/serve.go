@@ -134,16 +134,16 @@ func (s *serving) take(f *frame) error {
 	case kindTally:
 		s.tally(f)
 		return nil
-	case kindAnswer:
-		return s.net.answered(f.content, s.loop)
+	case kindSagaResponse:
+		return s.net.handleSagaResponse(f.content, s.loop)
 	case kindRemoveWaiter, kindUnwatch:
 		return s.leave(f)
 	case kindTell:
 		return s.told(f)
 	case kindAsk:
 		id := f.id
-		return s.net.hear(s.from, f.content, func(answer []byte) {
-			s.conn.Post(func() { s.frame(kindTold, id, answer) })
+		return s.net.hear(s.from, f.content, func(response []byte) {
+			s.conn.Post(func() { s.frame(kindTold, id, response) })
 		})
 	}
 	return errFrame
@@ -362,8 +362,8 @@ func (s *serving) handleSagaRequest(content []byte) error {
 		s.net.gate(0) // makes room
 	}
 	if a := s.net.sagas.HandleRequest(o); a != nil {
-		out, start := begin(s.conn.W.Buf, kindAnswer, 0)
-		s.conn.W.Buf = wire.AppendAnswer(out, a)
+		out, start := begin(s.conn.W.Buf, kindSagaResponse, 0)
+		s.conn.W.Buf = wire.AppendSagaResponse(out, a)
 		s.conn.Await()
 		s.finish(start)
 	}

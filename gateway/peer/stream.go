@@ -286,8 +286,8 @@ func (s *stream) take(f *frame) error {
 		}
 		s.generation.CompareAndSwap(generation, generation+1)
 		q.asker.Refused(q.ticket, request)
-	case kindAnswer:
-		return s.net.answered(f.content, s.loop)
+	case kindSagaResponse:
+		return s.net.handleSagaResponse(f.content, s.loop)
 	case kindPart:
 		return s.parts.add(f, s.take)
 	case kindRider:
@@ -301,9 +301,9 @@ func (s *stream) take(f *frame) error {
 }
 
 // answered takes an answer of a participant, on a loop.
-func (n *Net) answered(content []byte, on *Loop) error {
-	a := &on.answer
-	err := wire.ParseAnswerInto(a, content, n.env.Slots.Shards())
+func (n *Net) handleSagaResponse(content []byte, on *Loop) error {
+	a := &on.response
+	err := wire.ParseSagaResponseInto(a, content, n.env.Slots.Shards())
 	if err == nil {
 		n.sagas.TakeOn(on, a)
 	}

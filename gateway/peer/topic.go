@@ -18,7 +18,7 @@ type Topic byte
 // Listener handles the messages and questions of a topic, on an event loop, without blocking. content is
 // valid during the call. answer is nil for a message; for a question it must be called once, from any
 // goroutine, at any time. An error tells that the content is malformed, and ends the stream.
-type Listener func(from directory.Number, content []byte, answer func([]byte)) error
+type Listener func(from directory.Number, content []byte, response func([]byte)) error
 
 // Listen sets the listener of a topic. It must be called before streams are opened.
 func (n *Net) Listen(t Topic, f Listener) {
@@ -30,7 +30,7 @@ func (n *Net) Listen(t Topic, f Listener) {
 
 // Ask sends a question. then is called once, on any goroutine, with the answer, or with false if there is
 // none within askPatience.
-func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(answer []byte, ok bool)) {
+func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(response []byte, ok bool)) {
 	s := n.any(to, 0)
 	if s == nil {
 		then(nil, false)
@@ -57,10 +57,10 @@ func Await(ctx context.Context, n *Net, to directory.Number, t Topic, question [
 		answer []byte
 		ok     bool
 	}
-	answers := make(chan told, 1)
-	n.Ask(to, t, question, func(answer []byte, ok bool) { answers <- told{answer, ok} })
+	responses := make(chan told, 1)
+	n.Ask(to, t, question, func(response []byte, ok bool) { responses <- told{response, ok} })
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		if !a.ok {
 			return nil, errSilent
 		}

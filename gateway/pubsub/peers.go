@@ -191,9 +191,9 @@ func (h *Hub) pushTo(p *peerNode) {
 	l, through := h.next(p)
 	p.told.asking = true
 	h.mu.Unlock()
-	h.server.Streams.Ask(p.number, topicInterest, l.append(nil), func(answer []byte, ok bool) {
-		serial, n := binary.Uvarint(answer)
-		h.answered(p, through, ok && n > 0 && serial == l.serial)
+	h.server.Streams.Ask(p.number, topicInterest, l.append(nil), func(response []byte, ok bool) {
+		serial, n := binary.Uvarint(response)
+		h.onUpdateResponse(p, through, ok && n > 0 && serial == l.serial)
 	})
 }
 
@@ -239,7 +239,7 @@ func (h *Hub) next(p *peerNode) (l list, through uint64) {
 }
 
 // answered is called when a peer has taken a list (ok), or has not.
-func (h *Hub) answered(p *peerNode, through uint64, ok bool) {
+func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 	h.mu.Lock()
 	t := &p.told
 	t.asking = false

@@ -150,7 +150,7 @@ func (srv *Server) Ask(to []directory.Number, cmd *command.Info, args [][]byte, 
 	g := newGathering(to, enough, then)
 	content := appendQuestion(nil, cmd, args)
 	for i, n := range to {
-		srv.Streams.Ask(n, topicAsk, content, func(answer []byte, ok bool) { g.take(i, answer, ok) })
+		srv.Streams.Ask(n, topicAsk, content, func(response []byte, ok bool) { g.take(i, response, ok) })
 	}
 }
 
@@ -177,7 +177,7 @@ func newGathering(to []directory.Number, enough func(reply.Value) bool, then fun
 	return g
 }
 
-func (g *gathering) take(i int, answer []byte, ok bool) {
+func (g *gathering) take(i int, response []byte, ok bool) {
 	g.mu.Lock()
 	if g.over {
 		g.mu.Unlock()
@@ -185,10 +185,10 @@ func (g *gathering) take(i int, answer []byte, ok bool) {
 	}
 	g.left--
 	complete := g.left == 0
-	if ok && len(answer) > 0 && !reply.Is(answer, reply.ErrInternal) {
-		g.answers[i].Reply = answer
+	if ok && len(response) > 0 && !reply.Is(response, reply.ErrInternal) {
+		g.answers[i].Reply = response
 		if g.enough != nil {
-			v, _ := reply.Parse(answer)
+			v, _ := reply.Parse(response)
 			complete = complete || g.enough(v)
 		}
 	}

@@ -77,11 +77,11 @@ func (z *sizes) look() {
 		}
 		z.now = append(z.now, n)
 	}
-	z.answered()
+	z.onResponse()
 }
 
 // answered is called for each node's answer, and once when all were asked.
-func (z *sizes) answered() {
+func (z *sizes) onResponse() {
 	if z.left--; z.left > 0 {
 		return
 	}
@@ -132,17 +132,17 @@ func (z *sizes) Replied(i uint64, content []byte) {
 	if v, epoch, ok := peer.ReadTally(content); ok {
 		z.now[i].epoch, z.now[i].view = epoch, v
 	}
-	z.answered()
+	z.onResponse()
 }
 
 // Refused implements peer.Asker.
-func (z *sizes) Refused(uint64, []byte) { z.answered() }
+func (z *sizes) Refused(uint64, []byte) { z.onResponse() }
 
 // Deferred implements peer.Asker.
-func (z *sizes) Deferred(uint64, []byte) { z.answered() }
+func (z *sizes) Deferred(uint64, []byte) { z.onResponse() }
 
 // Unknown implements peer.Asker.
-func (z *sizes) Unknown(uint64, []byte) { z.answered() }
+func (z *sizes) Unknown(uint64, []byte) { z.onResponse() }
 
 // isLook tells whether the command may be in flight with others like it, as it changes nothing and has no key of its own.
 func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {

@@ -79,20 +79,20 @@ type Sources struct {
 
 // ask asks all sources at the same time, and returns their answers.
 func (s *Sources) requestAll(ctx context.Context, what request) ([][]byte, error) {
-	answers, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
+	responses, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
 		all.Go(func() {
-			if answers[i], errs[i] = s.requestOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
+			if responses[i], errs[i] = s.requestOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
 				errs[i] = fmt.Errorf("a part is missing: %w (node %d)", errs[i], node)
 			}
 		})
 	}
 	all.Wait()
-	return answers, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
+	return responses, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
 }
 
-func (s *Sources) requestOne(ctx context.Context, node directory.Number, what request) (answer []byte, err error) {
+func (s *Sources) requestOne(ctx context.Context, node directory.Number, what request) (response []byte, err error) {
 	for ; ; what = askMore {
 		var piece []byte
 		if node == s.where.Self {
@@ -106,8 +106,8 @@ func (s *Sources) requestOne(ctx context.Context, node directory.Number, what re
 		if piece[0] == pieceFailed {
 			return nil, errors.New(string(piece[1:]))
 		}
-		if answer = append(answer, piece[1:]...); piece[0] == pieceLast {
-			return answer, nil
+		if response = append(response, piece[1:]...); piece[0] == pieceLast {
+			return response, nil
 		}
 	}
 }

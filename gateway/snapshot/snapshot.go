@@ -139,11 +139,11 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 // moment. The newest one is correct, because keys in the snapshot may have been written by its functions, and because
 // no write can complete between its arrival and the release of the locks.
 func (s *Sources) readMoment(ctx context.Context, snap *Snapshot) error {
-	answers, err := s.requestAll(ctx, askMoment)
+	responses, err := s.requestAll(ctx, askMoment)
 	if err != nil {
 		return err
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		if len(a) < momentHead {
 			return errQuestion
 		}
@@ -183,12 +183,12 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 
 // copy fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
 func (s *Sources) copy(ctx context.Context, into *dump.Spool) (passed bool, err error) {
-	answers, err := s.requestAll(ctx, askCopy)
+	responses, err := s.requestAll(ctx, askCopy)
 	if err != nil {
 		return false, err
 	}
 	passed = true
-	for _, a := range answers {
+	for _, a := range responses {
 		if len(a) == 0 {
 			return false, errQuestion
 		}

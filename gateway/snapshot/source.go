@@ -131,8 +131,8 @@ func (s *source) answer(what request) []byte {
 }
 
 // copy answers askCopy.
-func (s *source) copy() (answer []byte, err error) {
-	answer = []byte{1}
+func (s *source) copy() (response []byte, err error) {
+	response = []byte{1}
 	for _, w := range s.walks {
 		var ops []byte
 		w.shard.Call(func(*engine.Engine) {
@@ -143,13 +143,13 @@ func (s *source) copy() (answer []byte, err error) {
 				err = shard.ErrGone
 			default:
 				if ops, _ = w.going.Next(walkChunk, false); w.going.Left() > 0 {
-					answer[0] = 0
+					response[0] = 0
 				}
 			}
 		})
-		answer = appendOps(answer, w.shard.Index, ops)
+		response = appendOps(response, w.shard.Index, ops)
 	}
-	return answer, err
+	return response, err
 }
 
 // momentHead is the length of the two numbers with which the answer to askMoment begins.

@@ -154,11 +154,11 @@ func (m *message) parse(b []byte) error {
 }
 
 // parseGone returns the ids of clients that are gone, by an answer; ok is false if the message was not taken.
-func parseGone(answer []byte, ok bool) (gone []uint64, taken bool) {
-	if !ok || len(answer) == 0 || answer[0] != answerTaken {
+func parseGone(response []byte, ok bool) (gone []uint64, taken bool) {
+	if !ok || len(response) == 0 || response[0] != answerTaken {
 		return nil, false
 	}
-	for in := (reader{b: answer[1:]}); len(in.b) > 0 && !in.bad; {
+	for in := (reader{b: response[1:]}); len(in.b) > 0 && !in.bad; {
 		if id := in.uint(); !in.bad {
 			gone = append(gone, id)
 		}

@@ -17,15 +17,15 @@ type node struct {
 	number      directory.Number
 	incarnation uint64 // of its process
 
-	mu       sync.Mutex
-	untold   []byte   // records
-	lost     bool     // something may not have arrived: its clients have to forget all copies
-	answered bool     // untold has a record whose answer matters, so it does not ride
-	asking   bool     // a message is under way, or about to be
-	told     uint64   // version of this node's prefixes that it knows
-	missed   bool     // it did not know them while clients relied on that
-	up       bool     // there was a stream to it at the last Tick
-	prefixes []string // that its clients follow
+	mu            sync.Mutex
+	untold        []byte   // records
+	lost          bool     // something may not have arrived: its clients have to forget all copies
+	needsResponse bool     // untold has a record whose answer matters, so it does not ride
+	asking        bool     // a message is under way, or about to be
+	told          uint64   // version of this node's prefixes that it knows
+	missed        bool     // it did not know them while clients relied on that
+	up            bool     // there was a stream to it at the last Tick
+	prefixes      []string // that its clients follow
 }
 
 // Follow makes the tracker follow a newer directory. Calls must not overlap.
@@ -120,15 +120,15 @@ func (n *node) push(t *Tracker) {
 		content = appendPrefixes(content, prefixes)
 	}
 	content = append(content, n.untold...)
-	n.untold, n.lost, n.answered = nil, false, false
+	n.untold, n.lost, n.needsResponse = nil, false, false
 	if len(content) == 0 || !there {
 		n.asking = false
 		n.mu.Unlock()
 		return
 	}
 	n.mu.Unlock()
-	t.server.Streams.Ask(n.number, topicCopies, content, func(answer []byte, ok bool) {
-		gone, ok := parseGone(answer, ok)
+	t.server.Streams.Ask(n.number, topicCopies, content, func(response []byte, ok bool) {
+		gone, ok := parseGone(response, ok)
 		n.mu.Lock()
 		missed := ok && n.missed && version > 0
 		if n.missed = n.missed && !missed; ok {

@@ -28,7 +28,7 @@ func (r Riders) Take(to directory.Number) (topic peer.Topic, records []byte) {
 	if n := r.node(to); n != nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if len(n.untold) > 0 && !n.answered {
+		if len(n.untold) > 0 && !n.needsResponse {
 			records, n.untold = n.untold, nil
 		}
 	}

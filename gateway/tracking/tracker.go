@@ -161,7 +161,7 @@ func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string
 		to.Invalidate(session.Stale{Keys: keys, Redirected: true})
 	case n != nil:
 		n.add(t, func(b []byte) []byte {
-			n.answered = true
+			n.needsResponse = true
 			return appendRedirected(b, mode.Redirect, keys)
 		})
 	default:
@@ -171,15 +171,15 @@ func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string
 
 // redirected tells clients of this node what others have redirected to them, and returns an answer with those that are gone.
 func (t *Tracker) redirected(list []redirected) []byte {
-	answer := []byte{answerTaken}
+	response := []byte{answerTaken}
 	for _, r := range list {
 		if to := t.server.ClientByID(r.to); to != nil {
 			to.Invalidate(session.Stale{Keys: r.keys, Redirected: true})
 		} else {
-			answer = binary.AppendUvarint(answer, r.to)
+			response = binary.AppendUvarint(response, r.to)
 		}
 	}
-	return answer
+	return response
 }
 
 // breakRedirect tells the clients that have named another one that it is gone.

@@ -44,7 +44,7 @@ type branch struct {
 	of      directory.IncarnationID // see changelog.Saga
 	waits   *Task                   // that waits for locks, nil: none does
 	since   int64                   // when its first task ran: no key ends for it later
-	offer   *Answer                 // of a lock handed to a waiter of another node, until it has a task
+	offer   *SagaResponse           // of a lock handed to a waiter of another node, until it has a task
 	doubt   bool                    // see beginDoubt
 	reads   bool                    // all of its tasks only read
 	told    int64                   // when the coordinator was last told that it waits, or of the offer

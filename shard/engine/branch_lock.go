@@ -18,7 +18,7 @@ func (e *Engine) stuck(b *branch) {
 		e.woundHolders(key, uint64(b.saga))
 	}
 	if e.locks.Waits(uint64(b.saga)) != nil {
-		e.tell(&Answer{Kind: AnswerWaits, Saga: b.saga, Attempt: b.attempt})
+		e.tell(&SagaResponse{Kind: ResponseWaiting, Saga: b.saga, Attempt: b.attempt})
 	}
 }
 
@@ -35,11 +35,11 @@ func (e *Engine) woundHolders(key locks.Key, waits uint64) {
 
 func (e *Engine) wound(saga SagaID) {
 	if b := e.branches.live.Get(saga); b != nil {
-		e.tell(&Answer{Kind: AnswerWound, Saga: saga, Attempt: b.attempt})
+		e.tell(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
 	}
 }
 
-func (e *Engine) tell(a *Answer) {
+func (e *Engine) tell(a *SagaResponse) {
 	a.Shard = e.branches.shard
 	e.branches.coordinators.Answer(a)
 }

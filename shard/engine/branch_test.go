@@ -39,11 +39,11 @@ func newPart(t testing.TB) *part {
 }
 
 // Answer implements engine.Coordinators.
-func (p *part) Answer(a *engine.Answer) {
+func (p *part) Answer(a *engine.SagaResponse) {
 	if a.Shard != 2 {
 		p.t.Errorf("an answer from shard %d", a.Shard)
 	}
-	name := map[engine.AnswerKind]string{engine.AnswerWound: "wound", engine.AnswerWaits: "waits", engine.AnswerHanded: "handed"}[a.Kind]
+	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits", engine.ResponseKeyOffered: "handed"}[a.Kind]
 	p.heard = append(p.heard, fmt.Sprint(a.Saga, " ", name))
 }
 

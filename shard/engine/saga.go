@@ -154,8 +154,8 @@ func (w *Work) own() Work {
 }
 
 // Answer is a message to the coordinator of a saga. It is valid during the call that takes it.
-type Answer struct {
-	Kind    AnswerKind
+type SagaResponse struct {
+	Kind    ResponseKind
 	Saga    SagaID
 	Attempt uint64
 	From    directory.IncarnationID // the participant's
@@ -179,56 +179,56 @@ type Answer struct {
 }
 
 // Own returns a copy that shares no memory with a.
-func (a *Answer) Own() *Answer {
+func (a *SagaResponse) Own() *SagaResponse {
 	own := *a
 	own.Out, own.Ends, own.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)
 	return &own
 }
 
 // AnswerKind tells what an Answer says.
-type AnswerKind uint8
+type ResponseKind uint8
 
 const (
 	// AnswerRan: the locks are there and the steps have run.
-	AnswerRan AnswerKind = iota
+	ResponseRan ResponseKind = iota
 	// AnswerFailed: a step has panicked, or has not met its Expectation. The saga must abort.
-	AnswerFailed
+	ResponseFailed
 	// AnswerElsewhere: a shard is not on that node, or not under the order's epoch, or has lost the
 	// saga's locks. The saga must abort.
-	AnswerElsewhere
+	ResponseWrongNode
 	// AnswerCommitted: the changes are final.
-	AnswerCommitted
+	ResponseCommitted
 	// AnswerAborted: the attempt is undone, and none of its orders will be carried out.
-	AnswerAborted
+	ResponseAborted
 	// AnswerWound: an older saga waits for a lock of this one. This one must abort and run again if it
 	// waits for a lock itself.
-	AnswerWound
+	ResponseWound
 	// AnswerWaits: the participant waits for locks that others have.
-	AnswerWaits
+	ResponseWaiting
 	// AnswerHanded: a key is locked for a waiter of the saga, which is on another node.
-	AnswerHanded
+	ResponseKeyOffered
 	// AnswerDoubt: another saga has locked a key, and its outcome is only known once a node is back that is down.
 	// This one must abort.
-	AnswerDoubt
+	ResponseInDoubt
 	// AnswerTooLarge means that the steps exceeded the order's allowance. The saga must abort.
-	AnswerTooLarge
+	ResponseTooLarge
 
 	// Not from a participant, but from the coordinator's own node, which did not send the order:
 
 	// AnswerLost: the participant's process is gone.
-	AnswerLost
+	ResponseLost
 	// AnswerDown: its node is down. It may come back with its data.
-	AnswerDown
+	ResponseDown
 	// AnswerUnreachable: its node does not answer now.
-	AnswerUnreachable
+	ResponseUnreachable
 	// AnswerCut: there has been no way to its node for seconds. That is not down: it goes on, and others may reach it.
-	AnswerCut
+	ResponsePartitioned
 	// AnswerUnsent: there may be a way with the next tick.
-	AnswerUnsent
+	ResponseUnsent
 )
 
 // Coordinators takes answers of shards that are not the result of a task. Answer is called while the
 // shard runs, and must not block or call back.
 type Coordinators interface {
-	Answer(a *Answer)
+	Answer(a *SagaResponse)
 }

@@ -260,7 +260,7 @@ func (e *Engine) offer(k *keyspace.Key, w waiting) serving {
 		return unsuited
 	}
 	b := e.grant(w.Saga, k)
-	b.offer, b.told = &Answer{Kind: AnswerHanded, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position}, e.stamp()
+	b.offer, b.told = &SagaResponse{Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position}, e.stamp()
 	e.tell(b.offer)
 	e.yield(w.Saga, lockOf(k))
 	return handedOver

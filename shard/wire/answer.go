@@ -7,10 +7,10 @@ import (
 )
 
 // committedAndKept stands for the kind of an engine.AnswerCommitted with Kept.
-const committedAndKept = 0x40 | byte(engine.AnswerCommitted)
+const committedAndKept = 0x40 | byte(engine.ResponseCommitted)
 
 // AppendAnswer appends a.
-func AppendAnswer(dst []byte, a *engine.Answer) []byte {
+func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 	kind := byte(a.Kind)
 	if a.Kept {
 		kind = committedAndKept
@@ -20,7 +20,7 @@ func AppendAnswer(dst []byte, a *engine.Answer) []byte {
 	dst = binary.AppendUvarint(dst, a.Attempt)
 	dst = binary.AppendUvarint(dst, uint64(a.From))
 	switch a.Kind {
-	case engine.AnswerRan:
+	case engine.ResponseRan:
 		dst = binary.AppendUvarint(dst, uint64(a.Round))
 		dst = appendBool(dst, a.Wrote)
 		dst = binary.AppendUvarint(dst, a.Errs)
@@ -29,9 +29,9 @@ func AppendAnswer(dst []byte, a *engine.Answer) []byte {
 		for _, end := range a.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
 		}
-	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt, engine.AnswerTooLarge:
+	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		dst = binary.AppendUvarint(dst, uint64(a.Round))
-	case engine.AnswerHanded:
+	case engine.ResponseKeyOffered:
 		dst = binary.AppendUvarint(dst, uint64(a.Shard))
 		dst = appendBytes(append(dst, byte(a.DB)), a.Key)
 		dst = binary.AppendUvarint(dst, a.Position)
@@ -40,29 +40,29 @@ func AppendAnswer(dst []byte, a *engine.Answer) []byte {
 }
 
 // ParseAnswer reads an answer of a participant, in a cluster with that many shards. It uses memory of b.
-func ParseAnswer(b []byte, shards int) (*engine.Answer, error) {
-	a := &engine.Answer{}
-	return a, ParseAnswerInto(a, b, shards)
+func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
+	a := &engine.SagaResponse{}
+	return a, ParseSagaResponseInto(a, b, shards)
 }
 
 // ParseAnswerInto is ParseAnswer, but reuses the memory of a's list of ends.
-func ParseAnswerInto(a *engine.Answer, b []byte, shards int) error {
+func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()
-	*a = engine.Answer{
-		Ends: a.Ends[:0], Kind: engine.AnswerKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
+	*a = engine.SagaResponse{
+		Ends: a.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
 	}
 	if kind == committedAndKept {
-		a.Kind, a.Kept = engine.AnswerCommitted, true
-	} else if a.Kind > engine.AnswerTooLarge {
+		a.Kind, a.Kept = engine.ResponseCommitted, true
+	} else if a.Kind > engine.ResponseTooLarge {
 		in.fail()
 	}
 	switch a.Kind {
-	case engine.AnswerRan:
+	case engine.ResponseRan:
 		in.ran(a)
-	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt, engine.AnswerTooLarge:
+	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		a.Round = uint32(in.upTo(1<<32 - 1))
-	case engine.AnswerHanded:
+	case engine.ResponseKeyOffered:
 		a.Shard, a.DB = in.upTo(uint64(shards-1)), int(in.db())
 		a.Key = in.bytes()
 		a.Position = in.uint()
@@ -70,7 +70,7 @@ func ParseAnswerInto(a *engine.Answer, b []byte, shards int) error {
 	return in.end()
 }
 
-func (r *reader) ran(a *engine.Answer) {
+func (r *reader) ran(a *engine.SagaResponse) {
 	a.Round, a.Wrote, a.Errs, a.Out = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint(), r.bytes()
 	a.Ends = sized(a.Ends, r.count(1))
 	last := 0

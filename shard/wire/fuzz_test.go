@@ -57,7 +57,7 @@ func FuzzParseOrder(f *testing.F) {
 func FuzzParseAnswer(f *testing.F) {
 	f.Add([]byte{})
 	for _, kind := range answers() {
-		f.Add(wire.AppendAnswer(nil, &engine.Answer{
+		f.Add(wire.AppendSagaResponse(nil, &engine.SagaResponse{
 			Kind: kind, Saga: 1 << 40, Shard: 3, Attempt: 2, From: 3, Round: 1, Wrote: true, Errs: 1,
 			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"), Position: 8,
 		}))

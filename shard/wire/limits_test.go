@@ -111,16 +111,16 @@ func TestMalformedOrders(t *testing.T) {
 }
 
 func TestMalformedAnswers(t *testing.T) {
-	for name, a := range map[string]*engine.Answer{
-		"lost, as no shard says":        {Kind: engine.AnswerLost},
-		"unreachable, as no shard says": {Kind: engine.AnswerUnreachable},
-		"a kind that is none":           {Kind: engine.AnswerUnsent + 1},
-		"a shard that is none":          {Kind: engine.AnswerHanded, Shard: shards},
-		"an end beyond the replies":     {Kind: engine.AnswerRan, Out: []byte("+OK\r\n"), Ends: []int{6}},
-		"ends that go back":             {Kind: engine.AnswerRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
-		"a database that is none":       {Kind: engine.AnswerHanded, DB: 16},
+	for name, a := range map[string]*engine.SagaResponse{
+		"lost, as no shard says":        {Kind: engine.ResponseLost},
+		"unreachable, as no shard says": {Kind: engine.ResponseUnreachable},
+		"a kind that is none":           {Kind: engine.ResponseUnsent + 1},
+		"a shard that is none":          {Kind: engine.ResponseKeyOffered, Shard: shards},
+		"an end beyond the replies":     {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{6}},
+		"ends that go back":             {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
+		"a database that is none":       {Kind: engine.ResponseKeyOffered, DB: 16},
 	} {
-		if _, err := answerAgain(wire.AppendAnswer(nil, a)); !errors.Is(err, wire.ErrMalformed) {
+		if _, err := answerAgain(wire.AppendSagaResponse(nil, a)); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestMemoryFollowsTheInput(t *testing.T) {
 	request := append(append(varints(getID), head...), varints(3, uint64(slot.Of([]byte("key"))))...)
 	run := varints(uint64(engine.RequestRun), 5, 1, 0, 1, 2, 0, 0)
 	work := append(run, 0, 1, 3, 1) // nobody is to prepare; on one shard, under its first epoch
-	ran := varints(uint64(engine.AnswerRan), 5, 1, 1, 1, 0, 0, 0)
+	ran := varints(uint64(engine.ResponseRan), 5, 1, 1, 1, 0, 0, 0)
 	request1 := func(b []byte) error { _, err := requestAgain(b, table); return err }
 	order1 := func(b []byte) error { _, err := orderAgain(b, table); return err }
 	answer1 := func(b []byte) error { _, err := answerAgain(b); return err }
@@ -231,9 +231,9 @@ func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},
 		}}},
 	}
-	a := &engine.Answer{Kind: engine.AnswerRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1, Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
+	a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1, Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
 	var orders wire.SagaRequestParser
-	var answer engine.Answer
+	var answer engine.SagaResponse
 	var buf []byte
 	if n := testing.AllocsPerRun(100, func() {
 		buf = wire.AppendSagaRequest(buf[:0], o)
@@ -241,8 +241,8 @@ func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		orders.Release()
-		buf = wire.AppendAnswer(buf[:0], a)
-		if err := wire.ParseAnswerInto(&answer, buf, shards); err != nil {
+		buf = wire.AppendSagaResponse(buf[:0], a)
+		if err := wire.ParseSagaResponseInto(&answer, buf, shards); err != nil {
 			t.Fatal(err)
 		}
 	}); n != 0 {

@@ -153,20 +153,20 @@ func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 }
 
 // answers are the kinds that a shard gives.
-func answers() (kinds []engine.AnswerKind) {
-	for k := engine.AnswerRan; k <= engine.AnswerDoubt; k++ {
+func answers() (kinds []engine.ResponseKind) {
+	for k := engine.ResponseRan; k <= engine.ResponseInDoubt; k++ {
 		kinds = append(kinds, k)
 	}
 	return kinds
 }
 
-func drawAnswer(t *rapid.T) *engine.Answer {
-	a := &engine.Answer{
+func drawAnswer(t *rapid.T) *engine.SagaResponse {
+	a := &engine.SagaResponse{
 		Kind: rapid.SampledFrom(answers()).Draw(t, "kind"), Saga: engine.SagaID(rapid.Uint64().Draw(t, "saga")),
 		Attempt: rapid.Uint64().Draw(t, "attempt"), From: drawProcess(t),
 	}
 	switch a.Kind {
-	case engine.AnswerRan:
+	case engine.ResponseRan:
 		a.Round, a.Wrote, a.Errs = rapid.Uint32().Draw(t, "round"), rapid.Bool().Draw(t, "wrote"), rapid.Uint64().Draw(t, "errs")
 		a.Out = drawBytes(t, "out")
 		end := 0
@@ -174,11 +174,11 @@ func drawAnswer(t *rapid.T) *engine.Answer {
 			end = rapid.IntRange(end, len(a.Out)).Draw(t, "end")
 			a.Ends = append(a.Ends, end)
 		}
-	case engine.AnswerCommitted:
+	case engine.ResponseCommitted:
 		a.Kept = rapid.Bool().Draw(t, "kept")
-	case engine.AnswerFailed, engine.AnswerElsewhere, engine.AnswerDoubt:
+	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
 		a.Round = rapid.Uint32().Draw(t, "round")
-	case engine.AnswerHanded:
+	case engine.ResponseKeyOffered:
 		a.Shard = rapid.IntRange(0, shards-1).Draw(t, "shard")
 		a.DB, a.Key = rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"), drawBytes(t, "key")
 		a.Position = rapid.Uint64().Draw(t, "position")
@@ -251,7 +251,7 @@ func plain(o *engine.SagaRequest) *engine.SagaRequest {
 func TestAnswersComeBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawAnswer(t)
-		got, err := wire.ParseAnswer(wire.AppendAnswer(nil, want), shards)
+		got, err := wire.ParseSagaResponse(wire.AppendSagaResponse(nil, want), shards)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -277,7 +277,7 @@ func TestCutsAndChanges(t *testing.T) {
 			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawOrder(t, table)) },
 			func(b []byte) ([]byte, error) { return orderAgain(b, table) },
 		},
-		"answer": {func(t *rapid.T) []byte { return wire.AppendAnswer(nil, drawAnswer(t)) }, answerAgain},
+		"answer": {func(t *rapid.T) []byte { return wire.AppendSagaResponse(nil, drawAnswer(t)) }, answerAgain},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -325,9 +325,9 @@ func orderAgain(b []byte, table *command.Table) ([]byte, error) {
 }
 
 func answerAgain(b []byte) ([]byte, error) {
-	a, err := wire.ParseAnswer(b, shards)
+	a, err := wire.ParseSagaResponse(b, shards)
 	if err != nil {
 		return nil, err
 	}
-	return wire.AppendAnswer(nil, a), nil
+	return wire.AppendSagaResponse(nil, a), nil
 }

@@ -167,29 +167,29 @@ func share(c Replica, holders []*holder) {
 }
 
 // ask asks a holder, and ends its link unless it agrees.
-func (h *holder) request(inherit bool) (answer Share, ok bool) {
-	if answer, ok = h.Request(&h.share, inherit); !ok {
+func (h *holder) request(inherit bool) (response Share, ok bool) {
+	if response, ok = h.Request(&h.share, inherit); !ok {
 		h.End()
 	}
-	return answer, ok
+	return response, ok
 }
 
 // Answer is a holder's part. dead is its copy of the dead process's log, heir that of the heir's, which the caller may use. With inherits
 // the first becomes a part of the second. false is a refusal.
-func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (answer Share, ok bool) {
+func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (response Share, ok bool) {
 	if dead == nil || !dead.Freeze() {
 		return Share{}, false
 	}
 	dead.With(func(l Log) {
 		if ok = hasAll(l, s.Epochs); ok {
 			extend(l, s)
-			answer = Share{Position: l.Position(), Records: l.After(s.Position)}
+			response = Share{Position: l.Position(), Records: l.After(s.Position)}
 		}
 	})
 	if ok && inherits {
-		ok = answer.Position == s.Position && inherit(heir, dead, s.Of, s.Epochs) == nil
+		ok = response.Position == s.Position && inherit(heir, dead, s.Of, s.Epochs) == nil
 	}
-	return answer, ok
+	return response, ok
 }
 
 // inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
