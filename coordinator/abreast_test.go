@@ -29,9 +29,9 @@ func TestAbreast(t *testing.T) {
 				fields("ZADD z1 1 a 2 b 3 x"), fields("ZADD z2 5 b 7 x"), fields("PFADD h1 a b c"), fields("PFADD h2 c d")))
 		}
 		for k, lines := range abreastCalls {
-			g := b.sagas.NewGrouper()
+			g := b.sagas.NewBatcher()
 			of := &g.kinds[looks+kind(k)]
-			of.most = maxGroup
+			of.most = maxBatchCalls
 			var wanted []string
 			var calls []*saga.Call
 			for _, line := range lines {
@@ -52,8 +52,8 @@ func TestAbreast(t *testing.T) {
 // TestInEachOthersWay: a call that uses a key which another one writes is in another group.
 func TestInEachOthersWay(t *testing.T) {
 	r := newRig(t, 5)
-	g, c := r.sagas.NewGrouper(), newCompany()
-	g.kinds[changes].most = maxGroup
+	g, c := r.sagas.NewBatcher(), newCompany()
+	g.kinds[changes].most = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
 		if g.Add(c, uint64(i), r.call(fields(line))); len(g.kinds[changes].next.members) != i%2+1 {
 			t.Errorf("after %s the group has %d calls", line, len(g.kinds[changes].next.members))

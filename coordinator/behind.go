@@ -12,9 +12,9 @@ import (
 
 // Follows tells whether a call can join the group that has the client's last one, behind it. If so, and the client's other
 // calls under way use none of its keys, Join must be called for it before anything else happens on the loop.
-func (g *Grouper) Follows(d Driver, call *saga.Call) bool {
+func (g *Batcher) Follows(d Driver, call *saga.Call) bool {
 	k := g.inOrder(call)
-	if k == ungrouped {
+	if k == unbatched {
 		return false
 	}
 	c := g.kinds[k].next
@@ -23,21 +23,21 @@ func (g *Grouper) Follows(d Driver, call *saga.Call) bool {
 }
 
 // Join is Add for a call that Follows.
-func (g *Grouper) Join(d Driver, ticket uint64, call *saga.Call) {
+func (g *Batcher) Join(d Driver, ticket uint64, call *saga.Call) {
 	k := g.inOrder(call)
 	g.kinds[k].next.join(k, member{d, ticket}, call)
 }
 
 // inOrder returns the kind of groups in which the call may run behind others.
-func (g *Grouper) inOrder(call *saga.Call) kind {
+func (g *Batcher) inOrder(call *saga.Call) kind {
 	switch env := g.n.env; {
-	case size(call) > maxGroupCall:
+	case size(call) > maxBatchedCallBytes:
 	case env.Repeats(call):
 		return repeats
 	case env.ScriptKeys(call) > 0 && *g.unfit.of(call) == 0:
 		return scripts
 	}
-	return ungrouped
+	return unbatched
 }
 
 // unfit has, by the hash of a script, how many of its calls are to run by themselves, as one has ended a group.

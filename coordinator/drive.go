@@ -28,7 +28,7 @@ type driven struct {
 	ticket uint64
 	refs   int // functions that were posted and name the instance, guarded by n.mu
 
-	group
+	batchState
 
 	// Memory.
 	ticketed []uint64

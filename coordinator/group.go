@@ -14,9 +14,9 @@ import (
 // Grouper collects the calls that clients of one event loop make while others are under
 // way, and runs them as one saga, a group. So messages, locks and the decision cost as much
 // as for one call (group commit). It belongs to the loop's goroutine.
-type Grouper struct {
+type Batcher struct {
 	n     *Coordinators
-	kinds [kinds]groups
+	kinds [kinds]batchQueue
 	last  uint64 // the hash of the last call of a command that can be repeated
 	unfit unfit
 	// queued counts the groups of repeats under way by the hash of their words.
@@ -36,24 +36,24 @@ const (
 	repeats               // of calls with the same words
 	scripts               // of scripts that need only the keys that they declare
 	kinds                 // how many there are
-	ungrouped = kinds
+	unbatched = kinds
 )
 
 const (
 	// maxGroup is how many calls a group has at most. maxGroupBytes is how many bytes their
 	// words, or their replies, should have. A call with more than maxGroupCall bytes of words
 	// gains nothing in a group.
-	maxGroup      = 64
-	maxGroupBytes = 256 << 10
-	maxGroupCall  = 16 << 10
+	maxBatchCalls       = 64
+	maxBatchBytes       = 256 << 10
+	maxBatchedCallBytes = 16 << 10
 	// A group of scripts takes no further one once it has maxScriptKeys keys, or maxScriptBytes bytes of words: their
 	// writes must fit into one workspace.
 	maxScriptKeys  = 256
 	maxScriptBytes = saga.MaxWorkspaceBytes / 2
 	// maxSpareGroups is how many ended groups are kept for their memory, and keptGroupBytes
 	// how much each may have.
-	maxSpareGroups = 8
-	keptGroupBytes = 2 << 20
+	maxPooledBatches    = 8
+	maxPooledBatchBytes = 2 << 20
 )
 
 // member is who waits for the reply to a call of a group.
@@ -63,26 +63,26 @@ type member struct {
 }
 
 // group is the part of an instance for a group of calls.
-type group struct {
-	of       *groups // nil: the saga is one call's
-	g        *Grouper
+type batchState struct {
+	of       *batchQueue // nil: the saga is one call's
+	g        *Batcher
 	members  []member
-	calls    saga.Group
+	calls    saga.Batch
 	keys     usedKeys // of changes
 	declared int      // keys of scripts
 	hash     uint64   // of the words of repeats
 }
 
 // NewGrouper returns the grouper of an event loop.
-func (n *Coordinators) NewGrouper() *Grouper {
-	return &Grouper{n: n, queued: map[uint64]int{}}
+func (n *Coordinators) NewBatcher() *Batcher {
+	return &Batcher{n: n, queued: map[uint64]int{}}
 }
 
 // Add is Coordinators.Drive for a call that can run in a group, which Begin begins. It
 // returns false, and does nothing, if the call is to run by itself.
-func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
+func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	k := g.kind(call)
-	if k == ungrouped || size(call) > maxGroupCall || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
+	if k == unbatched || size(call) > maxBatchedCallBytes || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
 		return false
 	}
 	of := &g.kinds[k]
@@ -97,13 +97,13 @@ func (g *Grouper) Add(d Driver, ticket uint64, call *saga.Call) bool {
 }
 
 // collect returns a new group, which a call will join.
-func (g *Grouper) collect(k kind, call *saga.Call) *instance {
+func (g *Batcher) collect(k kind, call *saga.Call) *instance {
 	c := g.instance(&g.kinds[k])
 	c.out.Proto = call.Out.Proto
 	c.own = c.calls.Begin(g.n.env, call.DB, call.Now, &c.out)
 	switch k {
 	case looks, changes:
-		c.calls.RunAbreast()
+		c.calls.SetInterleaved()
 	case repeats:
 		c.calls.Repeat(g.n.env, &c.own)
 		c.hash = hashOf(call)
@@ -115,8 +115,8 @@ func (g *Grouper) collect(k kind, call *saga.Call) *instance {
 }
 
 // kind returns the kind of groups that the call may be in.
-func (g *Grouper) kind(call *saga.Call) kind {
-	if ok, only := g.n.env.Groupable(call); ok {
+func (g *Batcher) kind(call *saga.Call) kind {
+	if ok, only := g.n.env.CanBatch(call); ok {
 		if only {
 			return reads
 		}
@@ -125,10 +125,10 @@ func (g *Grouper) kind(call *saga.Call) kind {
 	if g.n.env.ScriptKeys(call) > 0 {
 		if left := g.unfit.of(call); *left > 0 {
 			*left--
-			return ungrouped
+			return unbatched
 		}
 		if g.n.env.Monitored.Load() { // which would show a script twice if its group fell apart
-			return ungrouped
+			return unbatched
 		}
 		return scripts
 	}
@@ -139,9 +139,9 @@ func (g *Grouper) kind(call *saga.Call) kind {
 			return repeats
 		}
 	}
-	switch ok, only := g.n.env.Abreast(call); {
+	switch ok, only := g.n.env.CanInterleave(call); {
 	case !ok:
-		return ungrouped
+		return unbatched
 	case only:
 		return looks
 	}
@@ -198,7 +198,7 @@ func (c *instance) repeats(call *saga.Call) bool {
 // fits tells whether a group of this kind has room for the call.
 func (c *instance) fits(k kind, call *saga.Call) bool {
 	switch {
-	case len(c.members) >= c.of.most, c.words.Size() >= maxGroupBytes, c.own.DB != call.DB, c.out.Proto != call.Out.Proto:
+	case len(c.members) >= c.of.most, c.words.Size() >= maxBatchBytes, c.own.DB != call.DB, c.out.Proto != call.Out.Proto:
 		return false
 	case k == changes:
 		return c.keys.admits(call)
@@ -240,7 +240,7 @@ func (c *instance) join(k kind, m member, call *saga.Call) {
 	call.OwnInto(&c.calls.Calls[n], &c.words, &c.out) // which is empty, and all have the same protocol
 }
 
-func (g *Grouper) instance(of *groups) *instance {
+func (g *Batcher) instance(of *batchQueue) *instance {
 	var c *instance
 	if n := len(g.spare); n > 0 {
 		c, g.spare = g.spare[n-1], g.spare[:n-1]
@@ -267,7 +267,7 @@ func (c *instance) hand(out []byte) {
 		m.driver.Done(m.ticket, out[from:to:to])
 		from = to
 	}
-	c.of.most = max(1, min(2*c.of.most, maxGroup, maxGroupBytes*len(c.members)/max(1, len(out))))
+	c.of.most = max(1, min(2*c.of.most, maxBatchCalls, maxBatchBytes*len(c.members)/max(1, len(out))))
 }
 
 // apart ends a group whose saga has failed. If nothing was done, each call runs again by
@@ -320,7 +320,7 @@ func (c *instance) dismiss(named bool) {
 		}
 	}
 	memory := c.coordinator.Memory() + c.calls.Memory() + c.words.Size()
-	if named || len(c.g.spare) >= maxSpareGroups || memory > keptGroupBytes {
+	if named || len(c.g.spare) >= maxPooledBatches || memory > maxPooledBatchBytes {
 		return
 	}
 	clear(c.members)

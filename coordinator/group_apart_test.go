@@ -19,7 +19,7 @@ func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	d.Members[2].State = directory.Up
 	r.node.Follow(&d)
 	l := &loop{posted: make(chan func(), 1024)}
-	g := r.sagas.NewGrouper()
+	g := r.sagas.NewBatcher()
 	g.kinds[reads].most = 2
 	for ticket := range uint64(2) {
 		if !g.Add(l, ticket, r.call([]string{"MGET", r.nameAt(here), r.nameAt(there)})) {
@@ -67,7 +67,7 @@ func TestFencedGroupEnds(t *testing.T) {
 // TestBatchingWithDeadMember checks that a member that is down excludes only the calls that need one of its shards.
 func TestBatchingWithDeadMember(t *testing.T) {
 	r, _ := newPeerRig(t)
-	l, g := &loop{posted: make(chan func(), 1024)}, r.sagas.NewGrouper()
+	l, g := &loop{posted: make(chan func(), 1024)}, r.sagas.NewBatcher()
 	batched := func(shard int) bool {
 		return g.Add(l, 0, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(shard), "2"}))
 	}

@@ -17,11 +17,11 @@ const (
 	fewCalls = 4
 	// GroupPatience is for how many milliseconds a group under way holds others back, and a full one is held back. One that
 	// takes longer waits for somebody else's lock, a slow disk or a distant node.
-	GroupPatience = 50
+	MaxBatchDelayMillis = 50
 )
 
 // groups are those of one kind.
-type groups struct {
+type batchQueue struct {
 	next    *instance   // the group that collects calls, nil: there is none
 	full    []*instance // groups that take no more calls and have not begun, the oldest first
 	running []*instance // groups under way that may still hold others back
@@ -29,23 +29,23 @@ type groups struct {
 }
 
 // Waits tells whether a group waits for Begin or Refuse.
-func (g *Grouper) Waits() bool {
-	return slices.ContainsFunc(g.kinds[:], func(of groups) bool { return of.next != nil })
+func (g *Batcher) Waits() bool {
+	return slices.ContainsFunc(g.kinds[:], func(of batchQueue) bool { return of.next != nil })
 }
 
 // Begin begins the groups whose time has come. It is to be called at the end of each turn of the loop, with the time in
 // Unix milliseconds, and while any Waits at least once in GroupPatience.
-func (g *Grouper) Begin(now int64) {
+func (g *Batcher) Begin(now int64) {
 	for k := range kinds {
 		of := &g.kinds[k]
 		for of.next != nil {
-			groups, calls := of.load(k, now)
+			batches, calls := of.load(k, now)
 			var c *instance
 			switch {
-			case len(of.full) > 0 && (calls+len(of.full[0].members) <= maxRunning*maxGroup || of.full[0].overdue(now)):
+			case len(of.full) > 0 && (calls+len(of.full[0].members) <= maxRunning*maxBatchCalls || of.full[0].overdue(now)):
 				c = of.full[0]
 				of.full = slices.Delete(of.full, 0, 1)
-			case len(of.full) > 0, groups >= maxRunning, k == repeats && g.queued[of.next.hash] >= maxRunning:
+			case len(of.full) > 0, batches >= maxRunning, k == repeats && g.queued[of.next.hash] >= maxRunning:
 			case calls <= fewCalls, len(of.next.members) >= min(2*calls, of.most):
 				c, of.next = of.next, nil
 			}
@@ -59,7 +59,7 @@ func (g *Grouper) Begin(now int64) {
 
 // load returns how many groups under way hold others back, and their calls. Groups with plans do so while they wait at
 // locks, too: they have so many keys that they mostly wait for each other, and further ones would add to that.
-func (of *groups) load(k kind, now int64) (groups, calls int) {
+func (of *batchQueue) load(k kind, now int64) (batches, calls int) {
 	of.running = slices.DeleteFunc(of.running, func(c *instance) bool {
 		return c.overdue(now) || k > writes && c.coordinator.Stuck()
 	})
@@ -70,9 +70,11 @@ func (of *groups) load(k kind, now int64) (groups, calls int) {
 }
 
 // overdue tells whether a group has waited, or run, for GroupPatience, or the clock was set back.
-func (c *instance) overdue(now int64) bool { return now-c.own.Now >= GroupPatience || now < c.own.Now }
+func (c *instance) overdue(now int64) bool {
+	return now-c.own.Now >= MaxBatchDelayMillis || now < c.own.Now
+}
 
-func (g *Grouper) begin(c *instance, now int64) {
+func (g *Batcher) begin(c *instance, now int64) {
 	if c.of.running = append(c.of.running, c); c.of == &g.kinds[repeats] {
 		g.queued[c.hash]++
 	}
@@ -82,7 +84,7 @@ func (g *Grouper) begin(c *instance, now int64) {
 }
 
 // Refuse answers all collected calls with an error, as the node may not serve any more.
-func (g *Grouper) Refuse(why reply.Error) {
+func (g *Batcher) Refuse(why reply.Error) {
 	for k := range g.kinds {
 		of := &g.kinds[k]
 		if of.next == nil {

@@ -12,14 +12,14 @@ import (
 type stuckLoop struct {
 	*company
 	r       *rig
-	g       *Grouper
+	g       *Batcher
 	tickets uint64
 }
 
 func newStuckLoop(t *testing.T) *stuckLoop {
 	r := newRig(t, 5)
-	l := &stuckLoop{company: newCompany(), r: r, g: r.sagas.NewGrouper()}
-	l.g.kinds[writes].most = maxGroup
+	l := &stuckLoop{company: newCompany(), r: r, g: r.sagas.NewBatcher()}
+	l.g.kinds[writes].most = maxBatchCalls
 	l.task(engine.TaskRun)
 	t.Cleanup(func() {
 		l.task(engine.TaskAbort)
@@ -63,16 +63,16 @@ func TestGroupCollectsUnderLoad(t *testing.T) {
 // TestGroupsAreNotHeldBackForLong: neither full groups nor the one that collects wait long for those that are stuck.
 func TestGroupsAreNotHeldBackForLong(t *testing.T) {
 	l := newStuckLoop(t)
-	if l.turn(5*maxGroup, "held", 0); len(l.g.kinds[writes].running) != maxRunning {
+	if l.turn(5*maxBatchCalls, "held", 0); len(l.g.kinds[writes].running) != maxRunning {
 		t.Fatalf("%d full groups are under way", len(l.g.kinds[writes].running))
 	}
-	if l.turn(1, "free", GroupPatience-1); len(l.g.kinds[writes].running) != maxRunning {
+	if l.turn(1, "free", MaxBatchDelayMillis-1); len(l.g.kinds[writes].running) != maxRunning {
 		t.Fatal("a further group has begun early")
 	}
 	if l.turn(0, "", 1); len(l.g.kinds[writes].full) > 0 {
 		t.Error("full groups are still held back")
 	}
-	if !l.turn(0, "", GroupPatience) {
+	if !l.turn(0, "", MaxBatchDelayMillis) {
 		t.Error("the last group is still held back")
 	}
 }

@@ -28,7 +28,7 @@ func (*company) On(any) bool                                            { return
 func (c *company) Done(ticket uint64, out []byte)                       { c.out[ticket] += string(out) }
 
 // await lets the loop run until so many replies are there.
-func (c *company) await(r *rig, g *Grouper, n int) {
+func (c *company) await(r *rig, g *Batcher, n int) {
 	t := r.t
 	t.Helper()
 	for deadline := time.After(patience); len(c.out) < n; {
@@ -45,7 +45,7 @@ func (c *company) await(r *rig, g *Grouper, n int) {
 }
 
 // group carries calls out together, and returns their replies.
-func (r *rig) group(g *Grouper, calls ...*saga.Call) (replies []string) {
+func (r *rig) group(g *Batcher, calls ...*saga.Call) (replies []string) {
 	t := r.t.(*testing.T)
 	c := newCompany()
 	for i, call := range calls {
@@ -64,9 +64,9 @@ func (r *rig) group(g *Grouper, calls ...*saga.Call) (replies []string) {
 // TestGrouped: a call that is grouped leaves what one leaves that an actor runs.
 func TestGrouped(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
-	g, grouped := b.sagas.NewGrouper(), 0
+	g, grouped := b.sagas.NewBatcher(), 0
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
-		if g.kind(c) == ungrouped || !b.node.Env.Hurries(c) {
+		if g.kind(c) == unbatched || !b.node.Env.Hurries(c) {
 			return b.submit(c)
 		}
 		grouped++
@@ -87,8 +87,8 @@ var together = [][]string{
 // TestGroup: calls in company have the replies that they have one after the other.
 func TestGroup(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
-	g := b.sagas.NewGrouper()
-	g.kinds[reads].most, g.kinds[writes].most = maxGroup, maxGroup
+	g := b.sagas.NewBatcher()
+	g.kinds[reads].most, g.kinds[writes].most = maxBatchCalls, maxBatchCalls
 	for _, lines := range together {
 		var wanted []string
 		var calls []*saga.Call
@@ -119,12 +119,12 @@ func TestGroup(t *testing.T) {
 // and those that are too many or too large are another group's, or none's.
 func TestGroupsOfOneKind(t *testing.T) {
 	r := newRig(t, 5)
-	g, c := r.sagas.NewGrouper(), newCompany()
+	g, c := r.sagas.NewBatcher(), newCompany()
 	r.submit(r.call(fields("MSET a 1 b 2")))
 	other, resp3, large := r.call(fields("MGET a b")), r.call(fields("MGET a x")), r.call(fields("MGET a b"))
 	other.DB = 1
 	resp3.Out.Proto = 3
-	large.Args[1] = make([]byte, maxGroupCall+1)
+	large.Args[1] = make([]byte, maxBatchedCallBytes+1)
 	if g.Add(c, 9, large) || g.Add(c, 9, r.call(fields("SORT a"))) {
 		t.Error("calls were grouped that must be by themselves")
 	}
@@ -160,8 +160,8 @@ func TestGroupFallsApart(t *testing.T) {
 	r.submit(r.call([]string{"EXEC"}, []string{"SET", bad, "x", "PX", "10"}))
 	r.on(at, func(e *engine.Engine) { e.KS.Events = tripwire{} })
 	r.now += 20
-	g := r.sagas.NewGrouper()
-	g.kinds[writes].most = maxGroup
+	g := r.sagas.NewBatcher()
+	g.kinds[writes].most = maxBatchCalls
 	got := r.group(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}), r.call(fields("DEL a nosuch")))
 	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrUndone) || got[2] != ":1" {
 		t.Errorf("replies %q", got)
@@ -174,7 +174,7 @@ func TestGroupFallsApart(t *testing.T) {
 // TestGroupIsRefused: what was grouped is not begun by a node that may not serve.
 func TestGroupIsRefused(t *testing.T) {
 	r := newRig(t, 5)
-	g, c := r.sagas.NewGrouper(), newCompany()
+	g, c := r.sagas.NewBatcher(), newCompany()
 	g.Add(c, 1, r.call(fields("MGET a b")))
 	g.Add(c, 2, r.call(fields("MSET a 1 b 2")))
 	g.Refuse(saga.ErrDown)
@@ -186,7 +186,7 @@ func TestGroupIsRefused(t *testing.T) {
 // TestNotRepeated: a SORT may take long, and then leaves its event loop by itself.
 func TestNotRepeated(t *testing.T) {
 	r := newRig(t, 5)
-	if r.sagas.NewGrouper().Add(newCompany(), 1, r.call(fields("SORT l"))) {
+	if r.sagas.NewBatcher().Add(newCompany(), 1, r.call(fields("SORT l"))) {
 		t.Error("it was grouped")
 	}
 }
@@ -195,8 +195,8 @@ func TestNotRepeated(t *testing.T) {
 func TestGroupTakesLong(t *testing.T) {
 	r := newRig(t, 5)
 	r.submit(r.call([]string{"MSET", "large", strings.Repeat("0123456789", 200_000)}))
-	g := r.sagas.NewGrouper()
-	g.kinds[looks].most = maxGroup
+	g := r.sagas.NewBatcher()
+	g.kinds[looks].most = maxBatchCalls
 	one := r.submit(r.call(fields("DUMP large")))
 	for i, got := range r.group(g, r.call(fields("DUMP large")), r.call(fields("DUMP large"))) {
 		if got != one {
@@ -217,8 +217,8 @@ func TestRepeated(t *testing.T) {
 			r.submit(r.call(fields("EXEC"), fields("SET a 1"), fields("RPUSH l 1 2 3"), fields("RPUSH other x"),
 				fields("RPUSH long 1 2 3 4 5 6 7 8 9"), fields("SADD s1 1 2"), fields("SADD s2 2 3")))
 		}
-		g := b.sagas.NewGrouper()
-		g.kinds[repeats].most, g.kinds[looks].most = maxGroup, maxGroup
+		g := b.sagas.NewBatcher()
+		g.kinds[repeats].most, g.kinds[looks].most = maxBatchCalls, maxBatchCalls
 		var wanted []string
 		var calls []*saga.Call
 		for range 5 {
@@ -252,8 +252,8 @@ func TestRepeatedInTurn(t *testing.T) {
 	at, once := r.node.Env.ShardOf([]byte("gone")), &stumble{}
 	r.on(at, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
 	r.now += 20
-	g := r.sagas.NewGrouper()
-	g.kinds[repeats].most = maxGroup
+	g := r.sagas.NewBatcher()
+	g.kinds[repeats].most = maxBatchCalls
 	var calls []*saga.Call
 	for range 8 {
 		calls = append(calls, r.call(fields("LMOVE l gone LEFT RIGHT")))

@@ -80,20 +80,20 @@ func (b base) Began(id engine.SagaID, call *saga.Call, tickets []uint64) {
 		delete(b.p.submitted, call)
 	case 1:
 		o = b.p.tickets[tickets[0]]
-		if g := o.group; g != nil { // which has failed, or left this call out
+		if g := o.batch; g != nil { // which has failed, or left this call out
 			i := slices.Index(g.members, o)
 			o.apart = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.Apart
 		}
-		o.group = nil
+		o.batch = nil
 		if o.moment != nil {
 			w.unhappened(o) // what it has read when it left its event loop counts for nothing
 		}
 	default:
-		w.Stats.Groups++
-		o = &op{at: b.p, grouping: grouping{calls: call.Group}}
+		w.Stats.Batches++
+		o = &op{at: b.p, batching: batching{calls: call.Batch}}
 		for _, t := range tickets {
 			m := b.p.tickets[t]
-			m.group = o
+			m.batch = o
 			o.members, o.began = append(o.members, m), max(o.began, m.began)
 		}
 	}
@@ -274,7 +274,7 @@ func (l links) Done(ticket uint64, out []byte) {
 	o := l.p.tickets[ticket]
 	delete(l.p.tickets, ticket)
 	l.p.replied(o, string(out))
-	if o.group == nil || o == o.group.members[len(o.group.members)-1] {
+	if o.batch == nil || o == o.batch.members[len(o.batch.members)-1] {
 		l.p.arrow()
 	}
 }

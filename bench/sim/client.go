@@ -24,7 +24,7 @@ type op struct {
 	epochs  []uint64     // of shards, as its node knew them when it began
 	attempt uint64       // of its saga, the last that has run something
 	waits   bool         // the gateway knows that the client waits
-	grouping
+	batching
 
 	moment  *moment // not nil once it has taken effect
 	replied bool
@@ -35,10 +35,10 @@ type op struct {
 }
 
 // grouping is what an op has to do with groups.
-type grouping struct {
+type batching struct {
 	members []*op       // of a group, which has no client
-	calls   *saga.Group // of a group
-	group   *op         // of which it is a member
+	calls   *saga.Batch // of a group
+	batch   *op         // of which it is a member
 	apart   bool        // its group has left it out, see saga.Apart
 }
 

@@ -53,6 +53,6 @@ func (n *node) freeze() {
 // stale tells whether a saga has only read, and is answered by the lease with which its node has woken. What it has seen at several nodes
 // need not be of one moment.
 func (o *op) mayBeStale() bool {
-	p, m := o.at, cmp.Or(o.group, o).moment
+	p, m := o.at, cmp.Or(o.batch, o).moment
 	return p.w.now < p.thawed+2*catalog.LeaseTime && m != nil && !m.wrote && !o.waits
 }

@@ -43,7 +43,7 @@ type process struct {
 	env   *saga.Env
 	sagas *coordinator.Coordinators
 
-	grouper    *coordinator.Grouper
+	batcher    *coordinator.Batcher
 	submitted  map[*saga.Call]*op // whose sagas are to begin
 	tickets    map[uint64]*op     // that the loop drives
 	lastTicket uint64
@@ -90,7 +90,7 @@ func (n *node) start() {
 	if p.recoveredTxns != nil {
 		p.recoveredTxns.Revive(p.sagas)
 	}
-	p.grouper = p.sagas.NewGrouper()
+	p.batcher = p.sagas.NewBatcher()
 	n.p = p
 	w.trace("node %d starts process %d", n.number, p.incarnation)
 	w.after(w.delay(), func() { p.every(catalog.HeartbeatEvery, p.heartbeat) })

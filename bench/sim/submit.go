@@ -9,7 +9,7 @@ import (
 
 // groupMost is how long a loop's calls wait for company at most, in milliseconds: clients
 // are few here, and would be alone otherwise.
-const groupMost = 50
+const maxBatchDelay = 50
 
 // submit begins the saga of a call, as a gateway does: on its event loop if it will not keep
 // that for long.
@@ -24,23 +24,23 @@ func (p *process) submit(o *op, call *saga.Call) {
 	ticket := p.lastTicket
 	p.tickets[ticket] = o
 	p.turn(func() {
-		if p.w.rng.IntN(4) == 0 || !p.grouper.Add(links{p}, ticket, call) {
+		if p.w.rng.IntN(4) == 0 || !p.batcher.Add(links{p}, ticket, call) {
 			p.sagas.Drive(links{p}, ticket, call, call.Post)
 		}
 	})
-	if p.grouper.Waits() {
-		p.after(p.w.rng.Int64N(groupMost), p.group)
+	if p.batcher.Waits() {
+		p.after(p.w.rng.Int64N(maxBatchDelay), p.flushBatches)
 	}
 }
 
 // group is the end of a turn of the loop.
-func (p *process) group() {
+func (p *process) flushBatches() {
 	if !p.serving() {
-		p.grouper.Refuse(errFenced)
+		p.batcher.Refuse(errFenced)
 		return
 	}
-	if p.turn(func() { p.grouper.Begin(p.clock()) }); p.grouper.Waits() {
-		p.after(p.w.rng.Int64N(groupMost), p.group)
+	if p.turn(func() { p.batcher.Begin(p.clock()) }); p.batcher.Waits() {
+		p.after(p.w.rng.Int64N(maxBatchDelay), p.flushBatches)
 	}
 }
 
@@ -55,13 +55,13 @@ func (p *process) replied(o *op, text string) {
 			o.undone = true
 		case saysUnknown(text), o.mayBeStale():
 			o.unsure = true
-		case o.group != nil:
-			o.group.replied = true
+		case o.batch != nil:
+			o.batch.replied = true
 		case o.moment == nil && !o.waits:
 			p.w.happened(o).sure = true // it needed no shard
 		}
-		if o.unsure && o.group != nil {
-			o.group.unsure = true
+		if o.unsure && o.batch != nil {
+			o.batch.unsure = true
 			p.w.Stats.Told++
 		}
 		o.answer(text, o.waits)

@@ -161,7 +161,7 @@ type Stats struct {
 	// Groups of several calls, those that were undone and done call by call, and those whose
 	// members were told that it is unknown. Keys whose time has come, keys that sagas began
 	// to share, and sagas that waited to have one alone whose time had come.
-	Groups, Told, Expired, Crowds, Alone int
+	Batches, Told, Expired, Crowds, Alone int
 	// Orders to prepare that have what a script has done in its workspace.
 	Workspaces int
 	// Calls, and replies that say that the outcome is unknown, or that nothing was done.

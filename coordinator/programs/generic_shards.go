@@ -407,7 +407,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 		more = 2
 	}
 	if o.count > mostScanned {
-		t.Way().LeaveGroup()
+		t.Way().LeaveBatch()
 	}
 	for left, many := o.count, 1; left > 0 && cursor < keyspace.ScanEnd; many *= more {
 		var steps []saga.Step

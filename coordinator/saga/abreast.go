@@ -13,7 +13,7 @@ import (
 // them only read, or none uses a key that another one writes.
 
 // abreast is one call of such a group.
-type abreast struct {
+type interleavedCall struct {
 	run  *run
 	same int  // index of an earlier call with the same words, whose reply this one gets too; -1: there is none
 	over bool // its program has ended
@@ -23,7 +23,7 @@ type abreast struct {
 const mostAlike = 4
 
 // Abreast tells whether the call may be in a group of programs, and whether it only reads.
-func (r *registry) Abreast(call *Call) (ok, reads bool) {
+func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 	c := &r.commands[call.Cmd.ID]
 	if len(call.Queue) > 0 || call.Waited || call.identified() || c.Run == nil || r.computes(call.Cmd, call.Args) ||
 		call.Cmd.Route != command.RouteSaga && c.Begins == nil || call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
@@ -33,11 +33,11 @@ func (r *registry) Abreast(call *Call) (ok, reads bool) {
 }
 
 // runAbreast carries out a group of programs.
-func runAbreast(t *Tx) {
-	g := t.Call.Group
+func runInterleaved(t *Tx) {
+	g := t.Call.Batch
 	outer := t.exec.(*run)
-	g.startAbreast(t, outer.hurries)
-	list := g.abreast
+	g.startInterleaved(t, outer.hurries)
+	list := g.interleaved
 	defer func() {
 		for i := range list {
 			if list[i].same < 0 {
@@ -45,8 +45,8 @@ func runAbreast(t *Tx) {
 			}
 		}
 	}()
-	for advanceAbreast(list) {
-		roundAbreast(t, list)
+	for advanceInterleaved(list) {
+		runInterleavedRound(t, list)
 	}
 	g.Ends, g.heads.Buf = g.Ends[:0], g.heads.Buf[:0]
 	for i := range list {
@@ -72,10 +72,10 @@ func runAbreast(t *Tx) {
 const Apart = -1
 
 // startAbreast starts the programs of all calls, with the memory of earlier ones.
-func (g *Group) startAbreast(t *Tx, hurries bool) {
-	g.abreast = slices.Grow(g.abreast[:0], len(g.Calls))[:len(g.Calls)]
+func (g *Batch) startInterleaved(t *Tx, hurries bool) {
+	g.interleaved = slices.Grow(g.interleaved[:0], len(g.Calls))[:len(g.Calls)]
 	for i := range g.Calls {
-		call, p := &g.Calls[i], &g.abreast[i]
+		call, p := &g.Calls[i], &g.interleaved[i]
 		call.Now = t.Now
 		if p.run == nil {
 			p.run = &run{}
@@ -86,7 +86,7 @@ func (g *Group) startAbreast(t *Tx, hurries bool) {
 		}
 		p.over = false
 		t.env.resetRun(p.run, call, hurries, false)
-		p.run.abreast = true
+		p.run.interleaved = true
 	}
 }
 
@@ -104,7 +104,7 @@ func alike(calls []Call, call *Call) int {
 }
 
 // advanceAbreast lets each program go on that has what it wanted. It is false if all have ended.
-func advanceAbreast(list []abreast) (more bool) {
+func advanceInterleaved(list []interleavedCall) (more bool) {
 	for i := range list {
 		p := &list[i]
 		if !p.over && p.run.steps == nil {
@@ -117,8 +117,8 @@ func advanceAbreast(list []abreast) (more bool) {
 
 // roundAbreast runs what the programs want. All replies of a round are in one version of the protocol, so those who want
 // another one wait for the next round.
-func roundAbreast(t *Tx, list []abreast) {
-	g := t.Call.Group
+func runInterleavedRound(t *Tx, list []interleavedCall) {
+	g := t.Call.Batch
 	g.steps = g.steps[:0]
 	w := reply.Writer{Buf: g.heads.Buf} // which keeps what earlier rounds have brought
 	for i := range list {

@@ -233,7 +233,7 @@ func (c *Coordinator) aborted() {
 	case c.failure != "":
 		c.fail(c.failure)
 		c.phase.to(ended)
-	case c.run.long, c.run.misled && c.call.Group != nil:
+	case c.run.long, c.run.misled && c.call.Batch != nil:
 		c.phase.to(ended)
 		c.leaver.Leave()
 	case c.told: // the client waits already, and perhaps not any more

@@ -5,7 +5,7 @@ import "slices"
 // Commands are those that run other commands: transactions, scripts and groups. Package programs has the rest.
 func Commands() []Command {
 	return slices.Concat(
-		groupCommands,
+		batchCommands,
 		transactionCommands,
 		evalCommands,
 		watchCommands,

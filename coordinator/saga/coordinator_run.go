@@ -40,10 +40,10 @@ type run struct {
 
 // coroutine runs a program until it wants something.
 type coroutine struct {
-	abreast bool // it runs with others, see runAbreast
-	yield   func(struct{}) bool
-	resume  func() (struct{}, bool) // false: the program has ended
-	cancel  func()
+	interleaved bool // it runs with others, see runAbreast
+	yield       func(struct{}) bool
+	resume      func() (struct{}, bool) // false: the program has ended
+	cancel      func()
 }
 
 // abandoned unwinds a program that is to be stopped.

@@ -85,7 +85,7 @@ type registry struct {
 	commands    []Command
 	inWorkspace []bool // see the function inWorkspace
 	byName      map[string]*command.Info
-	group       *command.Info // nil if the table has none
+	batchCmd    *command.Info // nil if the table has none
 	repeat      *command.Info // the same
 	DBSize      *command.Info // the same
 }
@@ -127,7 +127,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 			e.ones[id] = e.byName[plan.One]
 		}
 	}
-	e.group, e.repeat, e.DBSize = e.byName[groupName], e.byName[repeatName], e.byName["dbsize"]
+	e.batchCmd, e.repeat, e.DBSize = e.byName[batchName], e.byName[repeatName], e.byName["dbsize"]
 	e.Open(slots, shards)
 	return e
 }

@@ -51,7 +51,7 @@ func (f *footprint) collect(call *Call) {
 	clear(f.need)
 	clear(f.whole)
 	f.keys = f.keys[:0]
-	switch g := call.Group; {
+	switch g := call.Batch; {
 	case g == nil:
 		f.add(call)
 	case call.Cmd == f.env.repeat:

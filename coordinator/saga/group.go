@@ -10,13 +10,13 @@ import (
 
 // Group is a list of calls of several clients that one saga carries out, as if one after the other.
 // Its memory is used again.
-type Group struct {
+type Batch struct {
 	Calls []Call // all of one kind: see Groupable, Abreast, Repeats and ScriptKeys
 	// Ends has the end of each call's reply in the saga's reply, or Apart.
 	Ends []int
 
-	programs bool // the calls have programs, not plans
-	abreast  []abreast
+	programs    bool // the calls have programs, not plans
+	interleaved []interleavedCall
 
 	heads reply.Writer // what the calls have replied before their steps ran
 	parts []part
@@ -32,12 +32,12 @@ type part struct {
 }
 
 const (
-	groupName  = "~group"
+	batchName  = "~group"
 	repeatName = "~repeat"
 )
 
-var groupCommands = []Command{
-	{Row: &groupRow, Plan: &Plan{Fits: planned, Steps: grouped, Reply: together}, Run: runAbreast},
+var batchCommands = []Command{
+	{Row: &batchSpec, Plan: &Plan{Fits: planned, Steps: batchSteps, Reply: together}, Run: runInterleaved},
 	{Row: &repeatRow, Run: repeated},
 	{Row: &scriptsRow, Run: runScripts, Workspace: true},
 }
@@ -51,8 +51,8 @@ var repeatRow = command.Row{
 	Route:  command.RouteSaga,
 }
 
-var groupRow = command.Row{
-	Name:   groupName,
+var batchSpec = command.Row{
+	Name:   batchName,
 	Number: 281,
 	Group:  command.GroupTransactions,
 	Arity:  -1,
@@ -61,20 +61,20 @@ var groupRow = command.Row{
 }
 
 // planned tells whether the calls of a group have plans.
-func planned(call *Call) bool { return !call.Group.programs }
+func planned(call *Call) bool { return !call.Batch.programs }
 
 // Begin empties the group, and returns the call that will carry it out. All calls of a group
 // have the same database and version of the protocol.
-func (g *Group) Begin(e *Env, db int, now int64, out *reply.Writer) Call {
+func (g *Batch) Begin(e *Env, db int, now int64, out *reply.Writer) Call {
 	g.Calls, g.programs = g.Calls[:0], false
-	return Call{Cmd: e.group, DB: db, Now: now, Out: out, Group: g}
+	return Call{Cmd: e.batchCmd, DB: db, Now: now, Out: out, Batch: g}
 }
 
 // RunAbreast makes the group one of calls with programs, see registry.Abreast.
-func (g *Group) RunAbreast() { g.programs = true }
+func (g *Batch) SetInterleaved() { g.programs = true }
 
 // Repeat makes the call that Begin has returned one that carries out calls with the same words, see Repeats.
-func (g *Group) Repeat(e *Env, call *Call) { call.Cmd = e.repeat }
+func (g *Batch) Repeat(e *Env, call *Call) { call.Cmd = e.repeat }
 
 // Repeats tells whether the call may be in a group of calls with the same words.
 func (r *registry) Repeats(call *Call) bool {
@@ -84,7 +84,7 @@ func (r *registry) Repeats(call *Call) bool {
 
 // repeated carries out a group of calls with the same words.
 func repeated(t *Tx) {
-	g := t.Call.Group
+	g := t.Call.Batch
 	g.Ends = g.Ends[:0]
 	first := &g.Calls[0]
 	t.Args, t.Cmd = first.Args, first.Cmd
@@ -93,7 +93,7 @@ func repeated(t *Tx) {
 
 // sharing tells whether the program of a call only reads keys. All calls of a group are alike in that.
 func (r *registry) sharing(call *Call) bool {
-	if g := call.Group; g != nil {
+	if g := call.Batch; g != nil {
 		call = &g.Calls[0]
 	}
 	shares := r.commands[call.Cmd.ID].Shares
@@ -101,7 +101,7 @@ func (r *registry) sharing(call *Call) bool {
 }
 
 // Release releases the clients' calls of a finished group.
-func (g *Group) Release() {
+func (g *Batch) Release() {
 	for i := range g.Calls {
 		queue := g.Calls[i].Queue
 		clear(queue)
@@ -110,9 +110,9 @@ func (g *Group) Release() {
 }
 
 // Memory returns about how many bytes the group's buffers have.
-func (g *Group) Memory() int {
+func (g *Batch) Memory() int {
 	n := cap(g.heads.Buf) + (cap(g.steps)+cap(g.spare))*stepBytes
-	for _, p := range g.abreast[:cap(g.abreast)] {
+	for _, p := range g.interleaved[:cap(g.interleaved)] {
 		if p.run != nil {
 			n += cap(p.run.out.Buf) + cap(p.run.tx.scratch.Buf) + 8*cap(p.run.tx.index)
 		}
@@ -124,8 +124,8 @@ func (g *Group) Memory() int {
 const stepBytes = 100
 
 // Groupable tells whether a call may be a part of a group, and whether it only reads.
-func (e *Env) Groupable(call *Call) (ok, reads bool) {
-	if call.Cmd == e.group || e.plan(call) == nil || call.identified() {
+func (e *Env) CanBatch(call *Call) (ok, reads bool) {
+	if call.Cmd == e.batchCmd || e.plan(call) == nil || call.identified() {
 		return false, false
 	}
 	if len(call.Queue) == 0 {
@@ -136,8 +136,8 @@ func (e *Env) Groupable(call *Call) (ok, reads bool) {
 }
 
 // grouped returns the steps of all calls of a group.
-func grouped(t *Tx) []Step {
-	g := t.Call.Group
+func batchSteps(t *Tx) []Step {
+	g := t.Call.Batch
 	g.heads.Buf, g.heads.Proto = g.heads.Buf[:0], t.Out.Proto
 	g.steps, g.parts = g.steps[:0], g.parts[:0]
 	t.scratch.Proto = t.Out.Proto // the part that is read is the same in both protocols
@@ -164,7 +164,7 @@ func grouped(t *Tx) []Step {
 
 // together writes the replies of a group's calls, one after the other.
 func together(t *Tx, steps []Step) {
-	g := t.Call.Group
+	g := t.Call.Batch
 	one := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: t.Out}
 	head, from := 0, 0
 	g.Ends = g.Ends[:0]

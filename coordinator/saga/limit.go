@@ -95,7 +95,7 @@ func (c *Coordinator) noteFailedParticipants() {
 		return
 	}
 	c.call.Allowance = engine.Probation
-	if g := c.call.Group; g != nil {
+	if g := c.call.Batch; g != nil {
 		for i := range g.Calls {
 			g.Calls[i].Allowance = engine.Probation
 		}

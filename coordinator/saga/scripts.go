@@ -26,12 +26,12 @@ func (r *registry) ScriptKeys(call *Call) int {
 }
 
 // RunScripts makes the call that Begin has returned one that carries out scripts, see ScriptKeys.
-func (g *Group) RunScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
+func (g *Batch) RunScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
 
 // runScripts carries out a group of scripts. If it is stopped, Group.Ends has the scripts before the one that was the cause.
 func runScripts(t *Tx) {
 	group := t.Call
-	g := group.Group
+	g := group.Batch
 	g.Ends = g.Ends[:0]
 	t.exec.(*run).confined = true
 	for i := range g.Calls {

@@ -88,7 +88,7 @@ type Call struct {
 	Queue   []Queued
 	Watches []Watch
 	// Group has the calls that this one carries out, see Group.
-	Group *Group
+	Batch *Batch
 	// Node, if not nil, restricts commands whose rows say OfNode to the shards that this node
 	// has in that directory.
 	Node *directory.Directory
@@ -253,7 +253,7 @@ func (t *Tx) Finish(steps []Step) {
 
 // Last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.
 func (t *Tx) Last(s Step) {
-	if r, ok := t.exec.(*run); ok && !t.Nested && !r.abreast {
+	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {
 		r.final, r.replies = []Step{s}, true
 		return
 	}

@@ -36,8 +36,8 @@ func (w Way) LeaveLoop() {
 }
 
 // LeaveGroup returns only if the program is in no group. Otherwise it is stopped, and runs again by itself.
-func (w Way) LeaveGroup() {
-	if r, ok := w.t.exec.(*run); ok && r.abreast {
+func (w Way) LeaveBatch() {
+	if r, ok := w.t.exec.(*run); ok && r.interleaved {
 		panic(escalate{})
 	}
 }
@@ -48,6 +48,6 @@ func (w Way) Long(n int) bool {
 		return false
 	}
 	w.LeaveLoop()
-	w.LeaveGroup()
+	w.LeaveBatch()
 	return true
 }

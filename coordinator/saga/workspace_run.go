@@ -17,7 +17,7 @@ type misled struct{}
 // fetch opens a workspace with the declared keys of the script, or of all scripts of a group.
 func (r *run) fetch() {
 	calls := []Call{r.call}
-	if g := r.call.Group; g != nil {
+	if g := r.call.Batch; g != nil {
 		calls = g.Calls
 	}
 	var names keyNames

@@ -35,7 +35,7 @@ type alarm struct {
 func (a *alarm) set() {
 	if conn := a.conn; !a.on {
 		a.on = true
-		time.AfterFunc(coordinator.GroupPatience*time.Millisecond, func() { conn.PostLoop(func() { a.on = false }) })
+		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() { conn.PostLoop(func() { a.on = false }) })
 	}
 }
 
@@ -73,12 +73,12 @@ func (f *inflight) drive(call *saga.Call) bool {
 // coordinate makes the call a part of a group, or a saga by itself.
 func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	w := f.s.w
-	if w.grouper == nil {
-		w.grouper = w.srv.Sagas.NewGrouper()
+	if w.batcher == nil {
+		w.batcher = w.srv.Sagas.NewBatcher()
 	}
 	w.alarm.conn = f.s.Conn
 	f.s.Replies.find(ticket).tell = w.batchInvalidations(call)
-	if w.grouper.Add((*driver)(f), ticket, call) {
+	if w.batcher.Add((*driver)(f), ticket, call) {
 		return
 	}
 	if f.post == nil {
@@ -90,7 +90,7 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 // follows tells whether the call can run behind the client's last one, which uses the same keys: see coordinator.Grouper.
 func (f *inflight) canChain(call *saga.Call) bool {
 	w := f.s.w
-	return w.grouper != nil && w.grouper.Follows((*driver)(f), call)
+	return w.batcher != nil && w.batcher.Follows((*driver)(f), call)
 }
 
 // follow makes a call that follows run.
@@ -101,7 +101,7 @@ func (f *inflight) chain(call *saga.Call) bool {
 	ticket := f.begin(call.Cmd)
 	f.s.w.driving++
 	f.sagas++
-	f.s.w.grouper.Join((*driver)(f), ticket, call)
+	f.s.w.batcher.Join((*driver)(f), ticket, call)
 	return true
 }
 

@@ -67,7 +67,7 @@ type Sagas interface {
 	// Drive is Submit for a call whose saga is driven by the loop of d.
 	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
 	// NewGrouper returns a grouper, which runs calls of one loop together.
-	NewGrouper() *coordinator.Grouper
+	NewBatcher() *coordinator.Batcher
 	// Handoff prepares a blocked call to go on as its waiter's saga. done is as in Submit.
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
 	// Await makes the waiter of a blocked call known to shards of other nodes, and
@@ -332,7 +332,7 @@ type worker struct {
 
 	driving int // calls in flight that the loop coordinates
 	waiting int // sessions that await replies
-	grouper *coordinator.Grouper
+	batcher *coordinator.Batcher
 	alarm   alarm
 	sizes   sizes
 }
@@ -378,21 +378,21 @@ func (srv *Server) Turn(w any) (mayYield bool) {
 
 // Answer implements netloop.Gatherer.
 func (w *worker) Answer() (sends bool) {
-	return w.loop != nil && (w.loop.Emit() || w.grouper != nil && w.grouper.Waits())
+	return w.loop != nil && (w.loop.Emit() || w.batcher != nil && w.batcher.Waits())
 }
 
 // begin starts the sagas of calls that were grouped.
 func (w *worker) begin() {
 	w.sizes.begin()
-	if w.grouper == nil || !w.grouper.Waits() {
+	if w.batcher == nil || !w.batcher.Waits() {
 		return
 	}
 	if now := w.clock(); w.fenced {
-		w.grouper.Refuse(errFenced)
+		w.batcher.Refuse(errFenced)
 	} else {
-		w.grouper.Begin(now)
+		w.batcher.Begin(now)
 	}
-	if w.grouper.Waits() {
+	if w.batcher.Waits() {
 		w.alarm.set()
 	}
 }

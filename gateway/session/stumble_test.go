@@ -103,7 +103,7 @@ func TestPanicWhileRepliesAreAway(t *testing.T) {
 type lost struct{ session.Sagas }
 
 func (lost) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) { panic("stumbled") }
-func (lost) NewGrouper() *coordinator.Grouper                           { panic("stumbled") }
+func (lost) NewBatcher() *coordinator.Batcher                           { panic("stumbled") }
 
 // Where it is not known whether a command that has panicked will be answered, the
 // connection ends, and with no reply in another's place.
