@@ -29,7 +29,7 @@ type agreement struct {
 // leader is a process that leads.
 type leader struct {
 	p          *process
-	arbiter    catalog.Arbiter
+	leases     catalog.LeaseManager
 	controller *catalog.Controller
 	loads      catalog.Loads
 	heard      map[catalog.IncarnationRef]beat
@@ -161,7 +161,7 @@ func (c *agreement) elect(p *process) {
 	c.w.Stats.Elections++
 	c.w.trace("node %d leads", p.number)
 	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heard: map[catalog.IncarnationRef]beat{}}
-	c.leader.arbiter.BecomeLeader(c.state, c.term, p.node.monotonic())
+	c.leader.leases.BecomeLeader(c.state, c.term, p.node.monotonic())
 	c.missed = 0
 }
 
@@ -185,7 +185,7 @@ func (c *agreement) tick() {
 	if !l.p.reachesQuorum() {
 		return
 	}
-	for _, e := range l.arbiter.Tick(c.state, &l.loads, l.p.node.monotonic(), l.p.clock()) {
+	for _, e := range l.leases.Tick(c.state, &l.loads, l.p.node.monotonic(), l.p.clock()) {
 		c.propose(l.p, e, nil)
 	}
 	for _, a := range l.controller.Decide(c.state, c.view()) {
@@ -224,7 +224,7 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
 	l.heard[catalog.IncarnationRef{ID: id, Incarnation: p.incarnation}] = beat{w.now}
-	switch says, epoch := l.arbiter.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
+	switch says, epoch := l.leases.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case says == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	case c.state.Deposed(id, p.incarnation):

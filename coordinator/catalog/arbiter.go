@@ -28,7 +28,7 @@ const (
 // decided, as it may be carried out at any time. A former leader may have proposed the same. So the arbiter
 // acknowledges none at all before the state has this leader's term, after which proposals of earlier terms are
 // refused.
-type Arbiter struct {
+type LeaseManager struct {
 	term  uint64 // 0: not the leader
 	led   int64  // when the term was proposed, 0: never
 	books map[string]*book
@@ -45,18 +45,18 @@ type book struct {
 }
 
 // BecomeLeader starts a term. For each member, a former leader's last acknowledgement counts as one of now.
-func (a *Arbiter) BecomeLeader(s *State, term uint64, now int64) {
-	*a = Arbiter{term: term, books: map[string]*book{}}
+func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
+	*a = LeaseManager{term: term, books: map[string]*book{}}
 	for i := range s.members {
 		a.book(&s.members[i], now)
 	}
 }
 
 // StepDown ends the term.
-func (a *Arbiter) StepDown() { *a = Arbiter{} }
+func (a *LeaseManager) StepDown() { *a = LeaseManager{} }
 
 // book returns the book of m, updated from the state.
-func (a *Arbiter) book(m *Member, now int64) *book {
+func (a *LeaseManager) book(m *Member, now int64) *book {
 	b := a.books[m.ID]
 	if b == nil || b.incarnation != m.Incarnation {
 		b = &book{incarnation: m.Incarnation, acked: now, heard: now - heardWithin}
@@ -73,7 +73,7 @@ func (a *Arbiter) book(m *Member, now int64) *book {
 
 // Heartbeat takes a heartbeat and returns the answer. Before the call, but after the heartbeat came, the leader
 // must have confirmed that it still leads, and applied all that was committed (ReadIndex).
-func (a *Arbiter) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
+func (a *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
 	if a.term == 0 || a.term != s.term {
 		return Wait
 	}
@@ -92,7 +92,7 @@ func (a *Arbiter) Heartbeat(s *State, id string, incarnation uint64, now int64) 
 
 // Tick returns the entries that are to be proposed now. It is to be called at least every HeartbeatEvery. at is
 // the time in Unix milliseconds, for the entries.
-func (a *Arbiter) Tick(s *State, loads *Loads, now, at int64) (propose []*Entry) {
+func (a *LeaseManager) Tick(s *State, loads *Loads, now, at int64) (propose []*Entry) {
 	switch {
 	case a.term == 0 || a.term < s.term || s.clusterID == "":
 		return nil

@@ -24,7 +24,7 @@ type clusterWorld struct {
 	leader  *process
 	term    uint64
 	control *Controller
-	arbiter Arbiter
+	arbiter LeaseManager
 	loads   Loads
 	due     map[int64][]*Entry
 	moves   map[uint64]int64 // when they will be done

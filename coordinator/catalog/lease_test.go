@@ -73,7 +73,7 @@ func TestLeaseWaitsForTheNews(t *testing.T) {
 
 func TestArbiter(t *testing.T) {
 	s, apply := founded(t, 1, "a", "b")
-	var a Arbiter
+	var a LeaseManager
 	var loads Loads
 	tick := func(now int64, want string) []*Entry {
 		t.Helper()
@@ -152,7 +152,7 @@ func TestArbiter(t *testing.T) {
 // TestHeartbeatsLongAgoDoNotRaise: who is down and silent stays down.
 func TestHeartbeatsLongAgoDoNotRaise(t *testing.T) {
 	s, apply := founded(t, 1, "a")
-	var a Arbiter
+	var a LeaseManager
 	apply(NewLead(1))
 	apply(NewDown(s.ByID(id("a")), 1, nil, 0))
 	a.BecomeLeader(s, 1, 5000)
@@ -194,7 +194,7 @@ type leaseNode struct {
 	offset  int64
 	lease   Lease
 	seq     uint64
-	arbiter Arbiter
+	arbiter LeaseManager
 	silent  bool
 }
 
@@ -274,7 +274,7 @@ func (w *leaseWorld) step() {
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	now := *old
-	now.process, now.lease, now.arbiter, now.silent, now.applied = old.process+1, Lease{}, Arbiter{}, false, 0
+	now.process, now.lease, now.arbiter, now.silent, now.applied = old.process+1, Lease{}, LeaseManager{}, false, 0
 	w.nodes[i] = &now
 	join := NewJoin(someone(now.member[:1], now.process, uint64(now.member[0])), nil, w.now)
 	if old.ended = w.rng.IntN(2) == 0; old.ended {

@@ -30,7 +30,7 @@ type beat struct {
 type leader struct {
 	c          *Cluster
 	term       uint64 // 0: it does not lead
-	arbiter    catalog.Arbiter
+	leases     catalog.LeaseManager
 	controller *catalog.Controller
 	pending    []beat
 	batchDue   <-chan time.Time // when batchDelay is over, nil: no heartbeat waits
@@ -135,7 +135,7 @@ func (l *leader) acknowledge(beats []beat) {
 		epoch = s.Epoch()
 		for i, b := range beats {
 			if !l.c.withholdsLease(s, b) {
-				responses[i] = l.arbiter.Heartbeat(s, b.id, b.incarnation, l.c.now())
+				responses[i] = l.leases.Heartbeat(s, b.id, b.incarnation, l.c.now())
 			}
 		}
 	})
@@ -152,7 +152,7 @@ func (l *leader) tick() {
 	if !st.IsLeader || !st.Settled {
 		if l.term != 0 {
 			l.term, l.controller, l.pending = 0, nil, nil
-			l.arbiter.StepDown()
+			l.leases.StepDown()
 		}
 		l.c.rebalanceRequested.Store(false)
 		return
@@ -166,7 +166,7 @@ func (l *leader) tick() {
 	l.c.store.with(func(s *catalog.State) {
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
-		entries = l.arbiter.Tick(s, &l.c.reports.loads, l.c.now(), time.Now().UnixMilli())
+		entries = l.leases.Tick(s, &l.c.reports.loads, l.c.now(), time.Now().UnixMilli())
 		if l.c.rebalanceRequested.Swap(false) {
 			l.controller.Rebalance(l.c.now())
 		}
@@ -185,7 +185,7 @@ func (l *leader) takeOver(term uint64) {
 	l.c.o.Logger.Info("this node leads the catalog", "term", term)
 	l.term, l.controller, l.pending = term, catalog.NewController(l.c.now()), nil
 	l.c.store.with(func(s *catalog.State) {
-		l.arbiter.BecomeLeader(s, term, l.c.now())
+		l.leases.BecomeLeader(s, term, l.c.now())
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
 		clear(l.c.reports.signs) // of an earlier term
