@@ -75,7 +75,7 @@ func (h host) Tell(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
 func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
-	if m, _ := h.n.env.Where.Load().Heir(to); m != nil {
+	if m, _ := h.n.env.Topology.Load().Heir(to); m != nil {
 		o.Now = h.n.base.Now()
 		h.n.sendRequest(nil, m.Number, to, o)
 	}
@@ -83,7 +83,7 @@ func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
 
 // Standing implements participant.Host.
 func (h host) Standing(p directory.IncarnationID) participant.Standing {
-	d := h.n.env.Where.Load()
+	d := h.n.env.Topology.Load()
 	if m := d.Of(p); m != nil || !d.Gone(p) {
 		return h.standing(d, m)
 	}
@@ -92,7 +92,7 @@ func (h host) Standing(p directory.IncarnationID) participant.Standing {
 
 // Heir implements participant.Host.
 func (h host) Heir(p directory.IncarnationID) (directory.IncarnationID, participant.Standing) {
-	d := h.n.env.Where.Load()
+	d := h.n.env.Topology.Load()
 	m, as := d.Heir(p)
 	switch {
 	case m == nil:
@@ -105,7 +105,7 @@ func (h host) Heir(p directory.IncarnationID) (directory.IncarnationID, particip
 
 // Missing implements participant.Host.
 func (h host) Missing() bool {
-	d := h.n.env.Where.Load()
+	d := h.n.env.Topology.Load()
 	return slices.ContainsFunc(d.Members, func(m directory.Member) bool { return h.standing(d, &m) != participant.Up })
 }
 
@@ -113,7 +113,7 @@ func (h host) Missing() bool {
 func (h host) Log() *changelog.Log { return h.n.base.Log() }
 
 // standing tells what is known of a member's process; nil: the directory does not know it yet.
-func (h host) standing(d *directory.Directory, m *directory.Member) participant.Standing {
+func (h host) standing(d *directory.Topology, m *directory.Member) participant.Standing {
 	switch {
 	case m == nil:
 		return participant.Away

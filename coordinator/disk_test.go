@@ -45,11 +45,11 @@ func TestKept(t *testing.T) {
 				}
 				return k
 			}
-			r.d = directory.Directory{
+			r.d = directory.Topology{
 				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 				Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 			}
-			r.next(func(d *directory.Directory) { d.Assignments = []directory.Assignment{c.now} })
+			r.next(func(d *directory.Topology) { d.Assignments = []directory.Assignment{c.now} })
 			r.is(c.keys >= 0, 5, c.keys)
 			r.to(directory.Assignment{Primary: 1, Epoch: 7, Since: 7}) // it was lost elsewhere
 			r.is(true, 7, 0)
@@ -70,7 +70,7 @@ func TestKeptByWhoWasGivenUp(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
 	r.put()
-	r.next(func(d *directory.Directory) {
+	r.next(func(d *directory.Topology) {
 		d.Self, d.Assignments[0] = 0, directory.Assignment{Primary: 2, Epoch: 6, Since: 6}
 	})
 	r.on(0, func(e *engine.Engine) {

@@ -10,7 +10,7 @@ import (
 
 // thirdIs makes the third member of a peer rig up or down.
 func thirdIs(r *rig, state directory.State) {
-	r.change(func(d *directory.Directory) { d.Members[2].State = state })
+	r.change(func(d *directory.Topology) { d.Members[2].State = state })
 }
 
 // preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.

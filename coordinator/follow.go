@@ -22,9 +22,9 @@ type Kept struct {
 // Follow takes a directory, opens the shards that are this node's, under their epochs,
 // and closes all others. It returns false, and does nothing, if d is not newer than the
 // last one. Calls must not overlap.
-func (n *Node) Follow(d *directory.Directory) bool {
-	before := n.Env.Where.Load()
-	if !n.Env.Where.Advance(d) {
+func (n *Node) Follow(d *directory.Topology) bool {
+	before := n.Env.Topology.Load()
+	if !n.Env.Topology.Advance(d) {
 		return false
 	}
 	if n.Env.Log != nil {
@@ -88,7 +88,7 @@ type arrival struct {
 // By the time the shard runs this its epoch may be over. Then it does not open: the
 // newest directory's message comes next.
 func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
-	if n.Env.Where.Load().Assignments[h.Index].Epoch != a.Epoch {
+	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
 		if a.Brought != 0 && e.Importing(a.Brought) {
 			e.AbortImport()
 		}

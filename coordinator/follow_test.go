@@ -15,22 +15,22 @@ import (
 // following is a node whose only shard goes through states of the catalog.
 type following struct {
 	*rig
-	d directory.Directory
+	d directory.Topology
 }
 
 // newFollowing returns node 1, which knows of node 2 and of the shard as it is at p.
 func newFollowing(t *testing.T, p directory.Assignment) *following {
 	r := &following{rig: newRig(t, 1)}
-	r.d = directory.Directory{
+	r.d = directory.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 	}
-	r.next(func(d *directory.Directory) { d.Assignments = []directory.Assignment{p} })
+	r.next(func(d *directory.Topology) { d.Assignments = []directory.Assignment{p} })
 	return r
 }
 
 // next makes the node follow the next directory.
-func (r *following) next(f func(d *directory.Directory)) {
+func (r *following) next(f func(d *directory.Topology)) {
 	d := r.d
 	d.Epoch++
 	d.Members = append([]directory.Member(nil), d.Members...)
@@ -43,7 +43,7 @@ func (r *following) next(f func(d *directory.Directory)) {
 }
 
 func (r *following) to(p directory.Assignment) {
-	r.next(func(d *directory.Directory) { d.Assignments[0] = p })
+	r.next(func(d *directory.Topology) { d.Assignments[0] = p })
 }
 
 // is checks whether the shard serves, and with how many keys.
@@ -119,18 +119,18 @@ func TestPlaceArrives(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		chunks [][]byte
-		then   func(d *directory.Directory)
+		then   func(d *directory.Topology)
 		open   bool
 		keys   int
 	}{
-		{"all", all, func(d *directory.Directory) {}, true, 1},
-		{"and the source has left", all, func(d *directory.Directory) { d.Members = d.Members[:1] }, true, 1},
-		{"and the source was started again meanwhile", all, func(d *directory.Directory) { d.Members[1].Incarnation = 2 }, true, 1},
-		{"partial", all[:len(all)-1], func(d *directory.Directory) {}, false, 0},
-		{"nothing", nil, func(d *directory.Directory) {}, false, 0},
-		{"another move", all, func(d *directory.Directory) { d.Assignments[0].Brought = 8 }, false, 0},
-		{"lost, and perhaps written to after the move", all, func(d *directory.Directory) { d.Assignments[0].Brought = 0 }, true, 0},
-		{"an empty one is lost", nil, func(d *directory.Directory) { d.Assignments[0].Brought = 0 }, true, 0},
+		{"all", all, func(d *directory.Topology) {}, true, 1},
+		{"and the source has left", all, func(d *directory.Topology) { d.Members = d.Members[:1] }, true, 1},
+		{"and the source was started again meanwhile", all, func(d *directory.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
+		{"partial", all[:len(all)-1], func(d *directory.Topology) {}, false, 0},
+		{"nothing", nil, func(d *directory.Topology) {}, false, 0},
+		{"another move", all, func(d *directory.Topology) { d.Assignments[0].Brought = 8 }, false, 0},
+		{"lost, and perhaps written to after the move", all, func(d *directory.Topology) { d.Assignments[0].Brought = 0 }, true, 0},
+		{"an empty one is lost", nil, func(d *directory.Topology) { d.Assignments[0].Brought = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFollowing(t, theirs)
@@ -138,7 +138,7 @@ func TestPlaceArrives(t *testing.T) {
 			r.to(moving)
 			r.take(7, c.chunks)
 			r.is(false, 0, 0)
-			r.next(func(d *directory.Directory) {
+			r.next(func(d *directory.Topology) {
 				d.Assignments[0] = directory.Assignment{Primary: 1, Epoch: 6, Since: 6, Brought: 7}
 				c.then(d)
 			})
@@ -222,7 +222,7 @@ func TestPlaceInQuickTurns(t *testing.T) {
 func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
 	r := &following{rig: newLoggingRig(t, 1, log)}
-	r.d = directory.Directory{
+	r.d = directory.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Primary: 1, Epoch: 1}},
 		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
 	}
@@ -231,7 +231,7 @@ func TestLogUsesPatches(t *testing.T) {
 		r.submit(r.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
 		return log.Last() - before
 	}
-	r.next(func(d *directory.Directory) {})
+	r.next(func(d *directory.Topology) {})
 	for field := range 100 {
 		set(field)
 	}

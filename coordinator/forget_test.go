@@ -42,8 +42,8 @@ func (h *byHand) ticks() uint32 {
 }
 
 // change makes the rig's node follow a changed directory.
-func (r *rig) change(f func(*directory.Directory)) {
-	d := *r.node.Env.Where.Load()
+func (r *rig) change(f func(*directory.Topology)) {
+	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	f(&d)
 	r.node.Follow(&d)
@@ -52,7 +52,7 @@ func (r *rig) change(f func(*directory.Directory)) {
 // preparedThree returns a saga that has asked three other nodes to prepare.
 func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 	r, p := newPeerRig(t)
-	r.change(func(d *directory.Directory) {
+	r.change(func(d *directory.Topology) {
 		d.Members[2].State, d.LastIncarnationID = directory.Up, 4
 		d.Members = append(d.Members, directory.Member{Number: 4, IncarnationID: 4})
 		d.Assignments[nowhere] = directory.Assignment{Primary: 4, Epoch: 1}
@@ -75,7 +75,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 	h.allVote()
 	h.says(3, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
-	h.r.change(func(d *directory.Directory) { d.Members[1].State, d.Members[2].State = directory.Down, directory.Down })
+	h.r.change(func(d *directory.Topology) { d.Members[1].State, d.Members[2].State = directory.Down, directory.Down })
 	if eras := h.ticks(); eras > 1 {
 		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
 	}
@@ -88,7 +88,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 // A participant's next process has committed, and is out of reach when it is to keep that. It must not hear of later eras before.
 func TestDebtIsToTheHeir(t *testing.T) {
 	h, p := preparedThree(t)
-	h.r.change(func(d *directory.Directory) {
+	h.r.change(func(d *directory.Topology) {
 		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()

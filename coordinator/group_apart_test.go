@@ -14,7 +14,7 @@ import (
 func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	t.Helper()
 	r, p := newPeerRig(t)
-	d := *r.node.Env.Where.Load()
+	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
 	d.Members[2].State = directory.Up
 	r.node.Follow(&d)
@@ -77,7 +77,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	if batched(down) {
 		t.Error("a call that needs an unavailable shard is batched")
 	}
-	d := *r.node.Env.Where.Load()
+	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[down] = directory.Assignment{Primary: 2, Epoch: 2}
 	if r.node.Follow(&d); !batched(down) {

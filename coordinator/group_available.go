@@ -14,14 +14,14 @@ const maxKeptKeyPositions = 1024
 // shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by
 // itself, because it would delay or fail the other calls of the batch. It belongs to one event loop.
 type shardAvailability struct {
-	dir       *directory.Directory
+	topo      *directory.Topology
 	primaries []*directory.Member // The other members that have shards in dir.
 	keys      []command.KeyPos
 }
 
 // allows reports whether all shards that a call needs are available, as far as this node knows.
 func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
-	if d := n.env.Where.Load(); d != a.dir {
+	if d := n.env.Topology.Load(); d != a.topo {
 		a.follow(d)
 	}
 	if !slices.ContainsFunc(a.primaries, n.unavailable) {
@@ -38,8 +38,8 @@ func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
 	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(n, w.Key) })
 }
 
-func (a *shardAvailability) follow(d *directory.Directory) {
-	a.dir, a.primaries = d, a.primaries[:0]
+func (a *shardAvailability) follow(d *directory.Topology) {
+	a.topo, a.primaries = d, a.primaries[:0]
 	for i := range d.Members {
 		m := &d.Members[i]
 		isPrimary := func(s directory.Assignment) bool { return s.Primary == m.Number }
@@ -60,8 +60,8 @@ func (a *shardAvailability) allowsCommand(n *Coordinators, cmd *command.Info, ar
 }
 
 func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
-	primary := a.dir.Member(a.dir.Assignments[n.env.ShardOf(key)].Primary)
-	return primary != nil && (primary.Number == a.dir.Self || !n.unavailable(primary))
+	primary := a.topo.Member(a.topo.Assignments[n.env.ShardOf(key)].Primary)
+	return primary != nil && (primary.Number == a.topo.Self || !n.unavailable(primary))
 }
 
 // unavailable reports whether another member is down, suspected to be down, or partitioned from this node.

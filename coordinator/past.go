@@ -165,7 +165,7 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 // Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
 // only once that log was read, by this process or an earlier one: until then a no could be against a promise.
 func (n *Coordinators) AdoptWithoutVotes(log directory.IncarnationID) {
-	d := n.env.Where.Load()
+	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {
 		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {
 			n.participants.takeOver(f.As, n).Wake()

@@ -12,7 +12,7 @@ import (
 // A node that takes over from two processes at once answers for each only when it has read that one's log: it may have promised something.
 func TestTwoTakeovers(t *testing.T) {
 	r, _ := newPeerRig(t)
-	d := *r.node.Env.Where.Load()
+	d := *r.node.Env.Topology.Load()
 	d.Epoch++
 	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, As: 7, Log: 7}, {IncarnationID: 8, Member: 1, As: 8, Log: 8}}
 	r.node.Follow(&d)

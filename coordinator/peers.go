@@ -37,34 +37,34 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
 func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
-	where := n.env.Where.Load()
-	m := where.Member(to)
-	heir, as := where.Heir(p)
+	topo := n.env.Topology.Load()
+	m := topo.Member(to)
+	heir, as := topo.Heir(p)
 	switch taken := heir != nil && as != heir.IncarnationID; {
 	case taken && o.Kind == engine.RequestRun:
 		return moved(o)
-	case taken && to == where.Self && heir.Number != to:
+	case taken && to == topo.Self && heir.Number != to:
 		// This process was taken over while it stood still. Its saga ends here, where the reply waits for a log that is never
 		// safe again. The heir may know nothing of the saga.
 		return n.participants.take(o)
 	case taken:
 		m, to, o.To = heir, heir.Number, as
 	case o.Kind == engine.RequestRun: // what has not run is lost, whatever its node has kept
-		heir = where.Of(p)
+		heir = topo.Of(p)
 	}
 	switch {
-	case m == nil, heir != m && where.Gone(p):
+	case m == nil, heir != m && topo.Gone(p):
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
-	case to == where.Self:
+	case to == topo.Self:
 		return n.participants.take(o)
 	case m.State == directory.Down:
-		return away(where, to, o, engine.ResponseDown)
+		return away(topo, to, o, engine.ResponseDown)
 	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
 	case cutOff(n.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
 	case n.peers.Suspected(to), n.base.Now()-o.Now > reachPatience:
-		return away(where, to, o, engine.ResponseUnreachable)
+		return away(topo, to, o, engine.ResponseUnreachable)
 	}
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
@@ -75,9 +75,9 @@ func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= reach
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func away(where *directory.Directory, to directory.Number, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+func away(topo *directory.Topology, to directory.Number, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
-	case !where.Survives(to):
+	case !topo.Survives(to):
 		return &engine.SagaResponse{Kind: kind}
 	case o.Kind == engine.RequestRun:
 		return moved(o)
@@ -140,7 +140,7 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.Incar
 		}
 		return
 	}
-	if m := n.env.Where.Load().Of(to); m != nil {
+	if m := n.env.Topology.Load().Of(to); m != nil {
 		n.peers.SendResponse(m.Number, a) // if it is lost, it is sent again
 	}
 }
@@ -155,7 +155,7 @@ func (n *Coordinators) Take(a *engine.SagaResponse) {
 
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
 func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
-	if m, _ := n.env.Where.Load().Heir(a.From); m != nil {
+	if m, _ := n.env.Topology.Load().Heir(a.From); m != nil {
 		n.sendRequest(nil, m.Number, a.From, n.orphan(a))
 	}
 }
@@ -242,7 +242,7 @@ func (n *Coordinators) Unwatch(watches []saga.Watch) {
 // to its node. The message may be lost. Then the waiter or watch ends when the shard next
 // uses it.
 func (n *Coordinators) at(name []byte, here func(*engine.Engine, *keyspace.Key), db int, there func(directory.Number, int)) {
-	d := n.env.Where.Load()
+	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)
 	if primary := d.Assignments[index].Primary; primary != d.Self {
 		there(primary, index)

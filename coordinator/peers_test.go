@@ -100,7 +100,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	t.Helper()
 	r, p := newRig(t, peerShards), &fakePeers{}
 	r.sagas.SetPeers(p)
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
 		Members:     []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Standing: directory.Standing{State: directory.Down}}},
 		Assignments: []directory.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},

@@ -44,7 +44,7 @@ func (r *RecoveredState) Take(shard int) Kept {
 func (r *RecoveredState) Revive(n *Coordinators) { r.past.Revive(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
-func (n *Node) promotedState(d *directory.Directory, of directory.IncarnationID) *RecoveredState {
+func (n *Node) promotedState(d *directory.Topology, of directory.IncarnationID) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
@@ -60,7 +60,7 @@ func (n *Node) promotedState(d *directory.Directory, of directory.IncarnationID)
 }
 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
-func (r *RecoveredState) Keep(d *directory.Directory, of directory.IncarnationID) {
+func (r *RecoveredState) Keep(d *directory.Topology, of directory.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
 			kept := r.Take(i)
@@ -70,7 +70,7 @@ func (r *RecoveredState) Keep(d *directory.Directory, of directory.IncarnationID
 }
 
 // handedOver returns what processes of other nodes have handed over to this one since before.
-func (n *Node) handedOver(before, d *directory.Directory) map[directory.IncarnationID]*RecoveredState {
+func (n *Node) handedOver(before, d *directory.Topology) map[directory.IncarnationID]*RecoveredState {
 	shards := map[directory.IncarnationID][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {

@@ -16,7 +16,7 @@ import (
 // never changes.
 func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gateway, clients []*redis.Client) {
 	t.Helper()
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", Cluster: "test",
 		Assignments: make([]directory.Assignment, shards),
 	}

@@ -27,7 +27,7 @@ func copies(t testing.TB, nodes []*gateway.Gateway, n int) {
 		t.Fatal(err)
 	}
 	eventually(t, "each node has its copies", func() bool {
-		d := nodes[0].Node.Env.Where.Load()
+		d := nodes[0].Node.Env.Topology.Load()
 		for i := range d.Members {
 			if d.Members[i].InSync[n-2].Member == 0 {
 				return false
@@ -40,10 +40,10 @@ func copies(t testing.TB, nodes []*gateway.Gateway, n int) {
 // atRest waits until a node has its share of the shards, and has got no new directory for a second.
 func atRest(t testing.TB, g *gateway.Gateway) {
 	t.Helper()
-	var last *directory.Directory
+	var last *directory.Topology
 	var since time.Time
 	eventually(t, "the shards are spread", func() bool {
-		d, own := g.Node.Env.Where.Load(), 0
+		d, own := g.Node.Env.Topology.Load(), 0
 		if d != last {
 			last, since = d, time.Now()
 		}
@@ -99,17 +99,17 @@ func TestCopiesCountAsMemory(t *testing.T) {
 func TestCopiesNeedRoom(t *testing.T) {
 	nodes, clients := members(t, 3)
 	const mb = 1 << 20
-	c, d := clients[0], nodes[0].Node.Env.Where.Load()
+	c, d := clients[0], nodes[0].Node.Env.Topology.Load()
 	eventually(t, "the shards are spread", func() bool {
 		var owned [4]int
-		d = nodes[0].Node.Env.Where.Load()
+		d = nodes[0].Node.Env.Topology.Load()
 		for _, a := range d.Assignments {
 			owned[a.Primary]++
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
 	next := placement.Replicas(d.Members, d.Self, 1)[0]
-	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Where.Load().Self == next })].Node.Env.Memory
+	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
 	key := func(of directory.Number, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
@@ -118,7 +118,9 @@ func TestCopiesNeedRoom(t *testing.T) {
 		}
 	}
 	write := func(of directory.Number, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
-	copied := func(n directory.Number) bool { return nodes[0].Node.Env.Where.Load().Member(n).InSync[0].Member != 0 }
+	copied := func(n directory.Number) bool {
+		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
+	}
 	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
 	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
 	for i := range 100 {
@@ -153,12 +155,12 @@ func TestDeposedHearsFirst(t *testing.T) {
 	copies(t, nodes, 2)
 	owner, heir := nodes[0], nodes[1]
 	atRest(t, owner) // as calls of Follow must not overlap
-	before := owner.Node.Env.Where.Load()
+	before := owner.Node.Env.Topology.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	d.Me().IncarnationID, d.Me().Incarnation = d.LastIncarnationID+1, 0
 	for i := range d.Assignments {
-		d.Assignments[i].Primary = heir.Node.Env.Where.Load().Self
+		d.Assignments[i].Primary = heir.Node.Env.Topology.Load().Self
 	}
 	owner.Follow(&d)
 	for _, h := range owner.Node.Env.Shards {
@@ -187,7 +189,7 @@ func TestCopies(t *testing.T) {
 	}
 	all.Wait()
 	time.Sleep(200 * time.Millisecond) // keys go on to expire
-	d := nodes[0].Node.Env.Where.Load()
+	d := nodes[0].Node.Env.Topology.Load()
 	for i, g := range nodes {
 		eventually(t, "the log is safe", func() bool {
 			g.Log().Pass()

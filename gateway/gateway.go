@@ -414,12 +414,12 @@ func (g *Gateway) beat(at time.Time, n int) {
 		}
 		p.Collect(tickEvery / 4)
 		g.Server.Memory.Backlog.Store(p.Tick())
-		g.ticks.room.observe(g.Node.Env.Where.Load(), at)
+		g.ticks.room.observe(g.Node.Env.Topology.Load(), at)
 	}
 	if n%reapEvery == 0 {
 		g.storage.checkpoint(g.Node.Env.Shards, g.CommandCounter())
 		g.storage.expireOutcomes()
-		g.storage.pruneSetAside(g.Node.Env.Where.Load())
+		g.storage.pruneSetAside(g.Node.Env.Topology.Load())
 		g.Server.ReapIdle(now)
 		g.keeper.tick(at)
 	}

@@ -170,7 +170,7 @@ func (k *keeper) start(ctx context.Context) {
 	}
 	losses := int64(0)
 	if k.g.member != nil {
-		losses = sumOfLosses(k.g.member.Directory())
+		losses = sumOfLosses(k.g.member.Topology())
 	}
 	last := settings.Saved{Changes: k.g.Node.Env.Scripts.Functions().Version}
 	k.publish(ctx, append(k.lineageSetting(losses), settings.LastSave, last.String())...)
@@ -232,7 +232,7 @@ func awaitOpen(ctx context.Context, g *Gateway) {
 		return
 	}
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealFor; time.Sleep(time.Millisecond) {
-		d := g.member.Directory()
+		d := g.member.Topology()
 		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }) {
 			return
 		}

@@ -140,10 +140,10 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), replicationFactor: c.ReplicationFactor, dir: c.Dir, isolated: c.Isolated}
 	if !c.Isolated {
 		gossipPort, _ := m.Ports()
-		g.member.joinCommand = suggest.Join(m.Directory().Cluster, c.Host, gossipPort, c.JoinOptions)
+		g.member.joinCommand = suggest.Join(m.Topology().Cluster, c.Host, gossipPort, c.JoinOptions)
 	}
 	g.movers.decide = m
-	cfg.Shards, cfg.Streams = m.Directory().Shards(), g.member.streams
+	cfg.Shards, cfg.Streams = m.Topology().Shards(), g.member.streams
 	return nil
 }
 
@@ -167,7 +167,7 @@ type waiting struct{ cluster.Waiting }
 func (g *Gateway) joinProgress(tell func(string)) func(cluster.Waiting, string) {
 	known := false
 	return func(w cluster.Waiting, news string) {
-		if !known && w.Directory() != nil {
+		if !known && w.Topology() != nil {
 			known = true
 			_ = g.Server.Config.Adopt(w.Settings()) // what it does not take, it says when it is a member
 			g.Server.SetRecoverer(waiting{w})
@@ -178,7 +178,7 @@ func (g *Gateway) joinProgress(tell func(string)) func(cluster.Waiting, string) 
 
 // Status implements session.Recoverer.
 func (w waiting) Status(context.Context) (*session.ClusterStatus, error) {
-	d := w.Directory()
+	d := w.Topology()
 	if d == nil {
 		return nil, errors.New("this node does not know the cluster any more, and joins it anew")
 	}
@@ -256,7 +256,7 @@ func (m *member) compare() {
 // loads says what is in the shards that this node has, and of which it has counted
 // the keys: of one that is about to come its last owner's word counts.
 func (m *member) loads() (loads []catalog.ShardLoad) {
-	d := m.g.Node.Env.Where.Load()
+	d := m.g.Node.Env.Topology.Load()
 	for i, h := range m.g.Node.Env.Shards {
 		if d.Mine(i) && h.RemotePrimary() == 0 {
 			resident := h.Engine.Resident.Load()
@@ -281,7 +281,7 @@ func (m *member) moves() (all []cluster.Move) {
 // leader knows, and if it does not answer, nobody.
 func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
-	st := session.StatusOf(m.Directory())
+	st := session.StatusOf(m.Topology())
 	fill(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.g.Server.Stall().What
@@ -378,7 +378,7 @@ func (g *Gateway) Membership() string {
 	if g.member == nil || g.member.isolated {
 		return ""
 	}
-	d := g.member.Directory()
+	d := g.member.Topology()
 	gossip, _ := g.member.Ports()
 	nodes := "the first node"
 	if n := len(d.Members); n > 1 {

@@ -137,7 +137,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 func settledOn(t *testing.T, g *gateway.Gateway, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
-		d, owned := g.Node.Env.Where.Load(), map[directory.Number]int{}
+		d, owned := g.Node.Env.Topology.Load(), map[directory.Number]int{}
 		for _, a := range d.Assignments {
 			if owned[a.Primary]++; a.To != 0 || a.Bare || len(d.InSync(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
 				return false

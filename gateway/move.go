@@ -57,7 +57,7 @@ func (m *movers) now() int64 { return time.Since(m.began).Milliseconds() }
 
 // follow tells the movers of a newer directory, and starts movers for new moves. The shards themselves have followed
 // the directory already.
-func (m *movers) follow(d *directory.Directory) {
+func (m *movers) follow(d *directory.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx.Err() != nil {

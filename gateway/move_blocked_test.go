@@ -164,7 +164,7 @@ func TestBlockedAtNodeThatGoesDown(t *testing.T) {
 	gone := pop(t.Context(), s.clients[0], 0, kept, lost)
 	stays := pop(t.Context(), s.clients[0], 0, kept)
 	s.waiting(s.clients[0], 2)
-	s.change(func(d *directory.Directory) { d.Members[2].State = directory.Down })
+	s.change(func(d *directory.Topology) { d.Members[2].State = directory.Down })
 	select {
 	case p := <-gone:
 		if p.err == nil || !strings.HasPrefix(p.err.Error(), "CLUSTERDOWN") {

@@ -170,7 +170,7 @@ func TestMoveOfWhatIsLost(t *testing.T) {
 				moves := s.nodes[0].Moves()
 				return len(moves) == 1 && moves[0].Phase == "deciding"
 			})
-			s.change(func(d *directory.Directory) {
+			s.change(func(d *directory.Topology) {
 				p := &d.Assignments[0]
 				p.Primary, p.Epoch, p.LostAt, p.To, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
 			})

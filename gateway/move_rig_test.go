@@ -26,7 +26,7 @@ type stage struct {
 	clients []*redis.Client
 
 	mu     sync.Mutex
-	d      *directory.Directory
+	d      *directory.Topology
 	lag    time.Duration // at most, until a node learns
 	told   []chan struct{}
 	move   uint64
@@ -45,7 +45,7 @@ func newStage(t testing.TB, n, shards int) *stage {
 		clients[i] = redis.NewClient(&o)
 		t.Cleanup(func() { clients[i].Close() })
 	}
-	d := *nodes[0].Node.Env.Where.Load()
+	d := *nodes[0].Node.Env.Topology.Load()
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &stage{t: t, nodes: nodes, clients: clients, d: &d, ctx: ctx}
 	for i, g := range nodes {
@@ -84,13 +84,13 @@ func (s *stage) follow(i int, told chan struct{}) {
 }
 
 // change makes the next directory.
-func (s *stage) change(f func(d *directory.Directory)) {
+func (s *stage) change(f func(d *directory.Topology)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.changeLocked(f)
 }
 
-func (s *stage) changeLocked(f func(d *directory.Directory)) {
+func (s *stage) changeLocked(f func(d *directory.Topology)) {
 	d := *s.d
 	d.Members = append([]directory.Member(nil), d.Members...)
 	d.Assignments = append([]directory.Assignment(nil), d.Assignments...)
@@ -113,7 +113,7 @@ func (s *stage) begin(shard int, to directory.Number) (move uint64) {
 		return 0
 	}
 	s.move++
-	s.changeLocked(func(d *directory.Directory) {
+	s.changeLocked(func(d *directory.Topology) {
 		d.Assignments[shard].To, d.Assignments[shard].MoveID = to, s.move
 	})
 	return s.move
@@ -139,7 +139,7 @@ func (s *stage) EndMove(_ context.Context, shard int, move uint64, commit bool) 
 }
 
 func (s *stage) end(shard int, commit bool) {
-	s.changeLocked(func(d *directory.Directory) {
+	s.changeLocked(func(d *directory.Topology) {
 		p := &d.Assignments[shard]
 		if commit {
 			s.commit++
@@ -182,7 +182,7 @@ func (s *stage) settle() {
 			}
 		}
 		for _, g := range s.nodes {
-			if g.Moving() > 0 || g.Node.Env.Where.Load().Epoch != s.d.Epoch {
+			if g.Moving() > 0 || g.Node.Env.Topology.Load().Epoch != s.d.Epoch {
 				return false
 			}
 		}

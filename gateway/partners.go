@@ -32,7 +32,7 @@ func (g *Gateway) promoteOnFailover(of directory.IncarnationID) *coordinator.Rec
 		}
 		return nil
 	}
-	stale := slices.ContainsFunc(g.Node.Env.Where.Load().Assignments, func(a directory.Assignment) bool {
+	stale := slices.ContainsFunc(g.Node.Env.Topology.Load().Assignments, func(a directory.Assignment) bool {
 		return a.PromotedFrom == of && a.FromStaleReplica()
 	})
 	if stale {
@@ -63,7 +63,7 @@ func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) 
 // HandOver implements partner.Catalog.
 func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool) error {
 	return m.Cluster.HandOver(ctx, to, shards, lent, func(epoch uint64) {
-		for ctx.Err() == nil && m.g.Node.Env.Where.Load().Epoch < epoch {
+		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
 		}
 	})
@@ -89,7 +89,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 	disk := g.storage.power.join(g)
 	g.storage.replication = partner.New(partner.Options{
 		Disk:    disk,
-		Catalog: g.member, Log: g.storage.log, Where: g.Node.Env.Where, Shards: g.Node.Env.Shards, Logger: g.log,
+		Catalog: g.member, Log: g.storage.log, Topology: g.Node.Env.Topology, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
 			return peer.DialLog(ctx, g.streams, m)
 		},
@@ -116,7 +116,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 			Node:  &g.Node.Env.Memory.Memory,
 		},
 		Alone: func() bool {
-			d := g.Node.Env.Where.Load()
+			d := g.Node.Env.Topology.Load()
 			for i := range d.Members {
 				if n := d.Members[i].Number; n != d.Self && g.streams.Reachable(n) {
 					return false

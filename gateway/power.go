@@ -57,7 +57,7 @@ func (p *power) join(g *Gateway) partner.Disk {
 	if p.flusher.Flush = p.flush; p.s == nil {
 		return partner.Disk{}
 	}
-	if me := g.member.Directory().Me(); me != nil {
+	if me := g.member.Topology().Me(); me != nil {
 		p.incarnation = me.Incarnation
 	}
 	return partner.Disk{
@@ -73,7 +73,7 @@ func (p *power) recall() {
 	}
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	d := p.g.Node.Env.Where.Load()
+	d := p.g.Node.Env.Topology.Load()
 	for i, a := range d.Assignments {
 		if was, ok := p.s.found.Parted[i]; ok && a.PreferredPrimary == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
 			p.s.replication.Keep(i, was.Epoch, was.KS)
@@ -86,7 +86,7 @@ func (p *power) recall() {
 func (p *power) policy() persist.Policy { return policies[p.s.settings.Load().Sync] }
 
 // follow brings the data of shards to the disk that this node has taken over with a copy since before: the log has their changes only.
-func (p *power) follow(before, d *directory.Directory) {
+func (p *power) follow(before, d *directory.Topology) {
 	if p.s == nil {
 		return
 	}
@@ -131,7 +131,7 @@ func (p *power) secure(promoted []*shard.Handle) {
 
 // secured is partner.Disk.Secured.
 func (p *power) secured(layout uint64) bool {
-	d := p.g.Node.Env.Where.Load()
+	d := p.g.Node.Env.Topology.Load()
 	closed := func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }
 	return p.layout.Load() == layout && p.securing.Load() == 0 && !slices.ContainsFunc(p.g.Node.Env.Shards, closed)
 }
@@ -155,7 +155,7 @@ func (p *power) Keep(ctx context.Context, m *catalog.RecoveryPoint) (copies bool
 
 // flush is marks.Flusher.Flush.
 func (p *power) flush() marks.Durable {
-	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Of: p.g.member.Cluster}, p.g.Node.Env.Where.Load())
+	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Of: p.g.member.Cluster}, p.g.Node.Env.Topology.Load())
 	if err != nil {
 		p.g.log.Debug("changes cannot be made durable yet", "error", err)
 	}

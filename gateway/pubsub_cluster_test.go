@@ -28,7 +28,7 @@ type choir struct {
 	t       testing.TB
 	nodes   []*gateway.Gateway
 	clients []*redis.Client
-	dir     directory.Directory
+	dir     directory.Topology
 	members []directory.Member // also those that have not joined yet
 	loops   int
 	refused [3]uint64 // streams, before their nodes were known
@@ -42,7 +42,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 	if portable {
 		loops = 1 // of the streams
 	}
-	c := &choir{t: t, loops: loops, dir: directory.Directory{
+	c := &choir{t: t, loops: loops, dir: directory.Topology{
 		Slots: directory.Even(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), Cluster: "choir",
 		Assignments: make([]directory.Assignment, shards),
 	}}
@@ -71,7 +71,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 			ClientPort: g.Addr().Port, StreamPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
-	c.follow(func(d *directory.Directory) { d.Members = c.members[:members] })
+	c.follow(func(d *directory.Topology) { d.Members = c.members[:members] })
 	c.joined(members)
 	t.Cleanup(func() {
 		for i, g := range c.nodes {
@@ -87,7 +87,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 }
 
 // follow changes the directory of all nodes.
-func (c *choir) follow(change func(d *directory.Directory)) {
+func (c *choir) follow(change func(d *directory.Topology)) {
 	c.dir.Epoch++
 	c.dir.Members = slices.Clone(c.dir.Members)
 	change(&c.dir)
@@ -585,7 +585,7 @@ func TestJoiningNodeLearnsWhoListens(t *testing.T) {
 			sub.one()
 		}
 	}
-	c.follow(func(d *directory.Directory) { d.Members = c.members })
+	c.follow(func(d *directory.Topology) { d.Members = c.members })
 	c.joined(3)
 	p := c.dial(2)
 	p.send("PUBLISH " + name + "7 hi")

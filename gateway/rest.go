@@ -28,10 +28,10 @@ const (
 // another error the node is as before, but for shards that it has lent.
 func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	p := s.g.storage.replication
-	if d := m.Directory(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
+	if d := m.Topology(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}
-	if me := m.Directory().Me(); me != nil && me.State == directory.Leaving && !me.Restarting {
+	if me := m.Topology().Me(); me != nil && me.State == directory.Leaving && !me.Restarting {
 		return errors.New("the node was drained, so it leaves for good")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -44,7 +44,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 		return err
 	}
 	for began := time.Now(); ; {
-		own, lent := mine(m.Directory())
+		own, lent := mine(m.Topology())
 		if len(own)+lent == 0 {
 			break
 		}
@@ -72,7 +72,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 }
 
 // mine returns the shards that are this node's, and how many others it has that are to go back.
-func mine(d *directory.Directory) (own []int, lent int) {
+func mine(d *directory.Topology) (own []int, lent int) {
 	for i, a := range d.Assignments {
 		switch {
 		case a.Primary != d.Self:

@@ -49,7 +49,7 @@ type room struct {
 func (r *room) tell(g *Gateway, again bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, d := g.Node.Env.Memory, g.Node.Env.Where.Load()
+	m, d := g.Node.Env.Memory, g.Node.Env.Topology.Load()
 	full, shards := m.Over() && !m.Freeing() && !g.canEvict(), g.fullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || again { // The periodic call also expires the reports of failed nodes.
@@ -119,7 +119,7 @@ type topologyAge struct {
 }
 
 // observe is called on every tick with the current topology.
-func (a *topologyAge) observe(d *directory.Directory, now time.Time) {
+func (a *topologyAge) observe(d *directory.Topology, now time.Time) {
 	up := 0
 	for i := range d.Members {
 		if d.Members[i].State == directory.Up {

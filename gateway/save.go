@@ -213,7 +213,7 @@ func (k *keeper) tick(now time.Time) {
 // due reports whether a save point requires this node to save. Of the nodes that are up, the one with the lowest number
 // is responsible.
 func (k *keeper) due(now time.Time) bool {
-	set, d := k.settings.Load(), k.g.Node.Env.Where.Load()
+	set, d := k.settings.Load(), k.g.Node.Env.Topology.Load()
 	lower := func(m directory.Member) bool { return m.Takes() && m.Number < d.Self }
 	if k.g.Server.Fenced() || k.missing() > 0 || slices.ContainsFunc(d.Members, lower) {
 		return false

@@ -26,7 +26,7 @@ func (k *keeper) lineageSetting(losses int64) []string {
 }
 
 // sumOfLosses returns a number that changes whenever a shard loses its data.
-func sumOfLosses(d *directory.Directory) (sum int64) {
+func sumOfLosses(d *directory.Topology) (sum int64) {
 	for i := range d.Assignments {
 		sum += d.Assignments[i].LostAt
 	}
@@ -44,7 +44,7 @@ func runName(seed string, n int64) string {
 func (k *keeper) lineage() dump.Lineage {
 	seed, rest, _ := strings.Cut(k.settings.Load().Lineage, "/")
 	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
-	losses := sumOfLosses(k.g.Node.Env.Where.Load())
+	losses := sumOfLosses(k.g.Node.Env.Topology.Load())
 	if lossesAtStart != strconv.FormatInt(losses, 10) {
 		ancestors = ""
 	}

@@ -47,7 +47,7 @@ func (k *keeper) hear(_ directory.Number, request []byte, answer func([]byte)) e
 
 // missing returns the number of shards that no node serves, as far as this node knows.
 func (k *keeper) missing() (n int) {
-	d := k.g.Node.Env.Where.Load()
+	d := k.g.Node.Env.Topology.Load()
 	for _, a := range d.Assignments {
 		m := d.Member(a.Primary)
 		if m == nil || m.State == directory.Down || a.Primary != d.Self && k.g.streams.Suspected(a.Primary) {

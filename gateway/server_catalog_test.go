@@ -220,15 +220,15 @@ func TestWideCommandsInTransactions(t *testing.T) {
 // is down has nothing to say.
 func TestNodesThatDoNotAnswer(t *testing.T) {
 	nodes, clients := troupe(t, 3, 16, false)
-	where := nodes[0].Server.Env.Where
-	follow := func(change func(d *directory.Directory)) {
+	where := nodes[0].Server.Env.Topology
+	follow := func(change func(d *directory.Topology)) {
 		d := *where.Load()
 		d.Epoch++
 		d.Members = slices.Clone(d.Members)
 		change(&d)
 		nodes[0].Follow(&d)
 	}
-	follow(func(d *directory.Directory) { // up, and nobody listens there
+	follow(func(d *directory.Topology) { // up, and nobody listens there
 		d.Members = append(d.Members, directory.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", StreamPort: 1, Incarnation: 1})
 	})
 	const body = "return 1"
@@ -249,7 +249,7 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got, "cluster_nodes_counted:3\r\ncluster_nodes_silent:1\r\n") {
 		t.Error(got)
 	}
-	follow(func(d *directory.Directory) {
+	follow(func(d *directory.Topology) {
 		d.Members[2].State, d.Members[3].State = directory.Down, directory.Down
 	})
 	for _, words := range [][]any{{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"}} {

@@ -121,7 +121,7 @@ func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 		cfg.SlotsPort = 0
 	}
 	c := *cfg.Cluster
-	d := g.member.Directory()
+	d := g.member.Topology()
 	if me := d.Me(); me != nil {
 		c.StreamPort, c.GossipPort, c.ActorPort = me.StreamPort, me.GossipPort, me.ActorPort
 	}
@@ -163,7 +163,7 @@ func (s *shutdown) Begin(o session.ShutdownOptions, failed func(reply.Error)) {
 	switch h := s.current; {
 	case s.ended:
 		return
-	case o.Now && !o.Save && (o.NoSave || s.member != nil && len(s.member.Directory().Members) > 1):
+	case o.Now && !o.Save && (o.NoSave || s.member != nil && len(s.member.Topology().Members) > 1):
 		s.end()
 		return
 	case h == nil:
@@ -238,10 +238,10 @@ func (s *shutdown) run(ctx context.Context, h *handover, m *member) {
 // part saves the keys, if somebody has asked for that, and gives the node's shards to others. If nobody can take them it
 // saves what it has, unless that is on its disk.
 func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int, err error) {
-	if m != nil && witnesses(m.Directory()) {
+	if m != nil && witnesses(m.Topology()) {
 		return 0, s.bow(ctx, m)
 	}
-	others := m != nil && len(m.Directory().Members) > 1
+	others := m != nil && len(m.Topology().Members) > 1
 	if s.asked(h).Save && others {
 		if err := s.g.keeper.now(ctx); err != nil && s.asked(h).Unsaved {
 			s.tell("The keys could not be saved to %s (%v). The shutdown continues, because it is forced.", s.g.keeper.Path(), err)
@@ -273,7 +273,7 @@ func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int
 			return 0, saveError{failed}
 		}
 		err = catalog.NobodyLeft
-		if m != nil && cluster.Witnessed(m.Directory()) {
+		if m != nil && cluster.Witnessed(m.Topology()) {
 			_ = m.Cluster.AnnounceShutdown() // the witness waits for a new cluster then
 		}
 	}
@@ -351,7 +351,7 @@ func (s *shutdown) leave(ctx context.Context, m *member, keeps bool) error {
 			return err
 		case <-ticker.C:
 			if left := m.Owned(); left != last {
-				s.tellLeft(left, last == 0, m.Directory().Me())
+				s.tellLeft(left, last == 0, m.Topology().Me())
 				last = left
 			}
 		}

@@ -78,13 +78,13 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 	return c
 }
 
-func (c *observedCluster) directory(i int) *directory.Directory {
-	return c.nodes[i].Node.Env.Where.Load()
+func (c *observedCluster) directory(i int) *directory.Topology {
+	return c.nodes[i].Node.Env.Topology.Load()
 }
 
 // index returns the position of a member in nodes.
 func (c *observedCluster) index(n directory.Number) int {
-	return slices.IndexFunc(c.nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Where.Load().Self == n })
+	return slices.IndexFunc(c.nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Topology.Load().Self == n })
 }
 
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.

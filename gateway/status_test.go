@@ -10,7 +10,7 @@ import (
 
 // TestFill: a status has what was reported, and says what nobody has.
 func TestFill(t *testing.T) {
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(4), Epoch: 9, Self: 1,
 		Members: []directory.Member{{Number: 1}, {Number: 2}, {Number: 3}},
 		Assignments: []directory.Assignment{

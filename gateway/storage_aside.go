@@ -27,7 +27,7 @@ type setAside struct {
 }
 
 // listSetAside returns the directories in the order in which they may be removed: redundant ones first, then by age.
-func listSetAside(dir string, d *directory.Directory) (all []setAside) {
+func listSetAside(dir string, d *directory.Topology) (all []setAside) {
 	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
@@ -55,7 +55,7 @@ func listSetAside(dir string, d *directory.Directory) (all []setAside) {
 
 // pruneSetAside removes, in the background, the redundant directories once every shard has a replica again, and any
 // directories beyond maxSetAside. It is called about once a second.
-func (s *storage) pruneSetAside(d *directory.Directory) {
+func (s *storage) pruneSetAside(d *directory.Topology) {
 	if s.dir == "" || d.Me() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return
 	}

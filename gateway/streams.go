@@ -53,8 +53,8 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 }
 
 // Follow makes the node follow a newer directory. Calls must not overlap.
-func (g *Gateway) Follow(d *directory.Directory) {
-	before := g.Node.Env.Where.Load()
+func (g *Gateway) Follow(d *directory.Topology) {
+	before := g.Node.Env.Topology.Load()
 	if p, was, is := g.storage.replication, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
 		p.CloseLinks()
 	}
@@ -74,7 +74,7 @@ func (g *Gateway) Follow(d *directory.Directory) {
 
 // Joined tells whether there is a stream to a member, or it is this node.
 func (g *Gateway) Joined(number directory.Number) bool {
-	return number == g.Node.Env.Where.Load().Self || g.streams.Reachable(number)
+	return number == g.Node.Env.Topology.Load().Self || g.streams.Reachable(number)
 }
 
 // Load returns a function that tells how many commands the node has run, for clients of any node. Work in the background

@@ -72,7 +72,7 @@ func (c *UsersConfig) reconcile(g *Gateway) error {
 	if err := c.load(own); err != nil || own.File() == theirs.File() {
 		return err
 	}
-	if theirs.Epoch > 0 && len(g.member.Directory().Members) > 1 {
+	if theirs.Epoch > 0 && len(g.member.Topology().Members) > 1 {
 		g.log.Warn("this node was started with other users than its cluster has, and obeys the cluster's: " +
 			"ACL LIST shows them, ACL SAVE writes them to the aclfile, ACL LOAD replaces them by the file's")
 		return nil

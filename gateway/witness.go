@@ -40,7 +40,7 @@ func (g *Gateway) QuorumWarning() string {
 	if g.member == nil {
 		return ""
 	}
-	d := g.member.Directory()
+	d := g.member.Topology()
 	if len(d.Members) != 2 || cluster.Witnessed(d) {
 		return ""
 	}
@@ -58,7 +58,7 @@ func (g *Gateway) QuorumWarning() string {
 }
 
 // witnesses tells whether this node is one.
-func witnesses(d *directory.Directory) bool {
+func witnesses(d *directory.Topology) bool {
 	me := d.Me()
 	return me != nil && me.Witness
 }

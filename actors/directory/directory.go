@@ -200,7 +200,7 @@ func (a *Assignment) IsIn(k Kept) bool {
 
 // Directory is one state of the catalog, as far as it is needed for routing. It is
 // not changed once it is made.
-type Directory struct {
+type Topology struct {
 	*Slots
 	// Epoch grows with every change of the catalog.
 	Epoch     uint64
@@ -254,7 +254,7 @@ type PreviousIncarnation struct {
 }
 
 // Member returns the member with this number, nil if there is none.
-func (d *Directory) Member(n Number) *Member {
+func (d *Topology) Member(n Number) *Member {
 	for i := range d.Members {
 		if d.Members[i].Number == n {
 			return &d.Members[i]
@@ -264,7 +264,7 @@ func (d *Directory) Member(n Number) *Member {
 }
 
 // ByID returns the member with this identity, nil if there is none.
-func (d *Directory) ByID(id string) *Member {
+func (d *Topology) ByID(id string) *Member {
 	for i := range d.Members {
 		if d.Members[i].ID == id {
 			return &d.Members[i]
@@ -274,7 +274,7 @@ func (d *Directory) ByID(id string) *Member {
 }
 
 // Lacks tells whether a member does not know the command with this number.
-func (d *Directory) Lacks(n Number, command uint16) bool {
+func (d *Topology) Lacks(n Number, command uint16) bool {
 	if !d.Mixed {
 		return false
 	}
@@ -288,7 +288,7 @@ func (m *Member) knows(command uint16) bool {
 }
 
 // Of returns the member that a process is of, nil if it is gone or not known yet.
-func (d *Directory) Of(p IncarnationID) *Member {
+func (d *Topology) Of(p IncarnationID) *Member {
 	for i := range d.Members {
 		if d.Members[i].IncarnationID == p && p != 0 {
 			return &d.Members[i]
@@ -300,7 +300,7 @@ func (d *Directory) Of(p IncarnationID) *Member {
 // Heir returns the member that answers for what a process has promised, and as which process it does: it runs there, or did, and the
 // member has its data from a disk and answers as its present process; or the member has taken it over, and answers for it apart. It is
 // nil if there is none, or the process is not known yet.
-func (d *Directory) Heir(p IncarnationID) (m *Member, as IncarnationID) {
+func (d *Topology) Heir(p IncarnationID) (m *Member, as IncarnationID) {
 	if m := d.Of(p); m != nil {
 		return m, p
 	}
@@ -317,10 +317,10 @@ func (d *Directory) Heir(p IncarnationID) (m *Member, as IncarnationID) {
 
 // Survives tells whether a process that is up has all of a member's data. If the member is down, its shards are about to be
 // taken over.
-func (d *Directory) Survives(n Number) bool { return len(d.InSync(n)) > 0 }
+func (d *Topology) Survives(n Number) bool { return len(d.InSync(n)) > 0 }
 
 // InSync returns the other members that have all of a member's data, and are up.
-func (d *Directory) InSync(n Number) (all []*Member) {
+func (d *Topology) InSync(n Number) (all []*Member) {
 	m := d.Member(n)
 	if m == nil || m.InSync[0].Member == 0 {
 		return nil
@@ -335,7 +335,7 @@ func (d *Directory) InSync(n Number) (all []*Member) {
 }
 
 // Spare returns how many members can be lost at least without any data: so many have copies of each shard, besides its owner.
-func (d *Directory) Spare() int {
+func (d *Topology) Spare() int {
 	least := MaxReplicationFactor - 1
 	for i := range d.Members {
 		n := d.Members[i].Number
@@ -348,14 +348,14 @@ func (d *Directory) Spare() int {
 
 // Gone tells whether a process has ended, though its data may not be lost: see Heir. One of which this
 // directory does not know yet has not.
-func (d *Directory) Gone(p IncarnationID) bool {
+func (d *Topology) Gone(p IncarnationID) bool {
 	const half = (MaxIncarnationID + 1) / 2 // numbers are used again, but not soon
 	since := (p - d.LastIncarnationID) & MaxIncarnationID
 	return d.Of(p) == nil && (since == 0 || since >= half)
 }
 
 // Layout returns a number that grows whenever a shard gets another owner, or its owner another process.
-func (d *Directory) Layout() (sum uint64) {
+func (d *Topology) Layout() (sum uint64) {
 	for i := range d.Assignments {
 		sum += d.Assignments[i].Epoch
 	}
@@ -363,14 +363,14 @@ func (d *Directory) Layout() (sum uint64) {
 }
 
 // Me returns this node as a member, nil before it is one.
-func (d *Directory) Me() *Member { return d.Member(d.Self) }
+func (d *Topology) Me() *Member { return d.Member(d.Self) }
 
 // Mine tells whether this node owns the shard.
-func (d *Directory) Mine(shard int) bool { return d.Assignments[shard].Primary == d.Self }
+func (d *Topology) Mine(shard int) bool { return d.Assignments[shard].Primary == d.Self }
 
 // Single returns the directory of a node that is alone: it owns all shards.
-func Single(slots *Slots) *Directory {
-	d := &Directory{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}}, Assignments: make([]Assignment, slots.Shards())}
+func Single(slots *Slots) *Topology {
+	d := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}}, Assignments: make([]Assignment, slots.Shards())}
 	for i := range d.Assignments {
 		d.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
 	}
@@ -379,23 +379,23 @@ func Single(slots *Slots) *Directory {
 
 // Store holds a node's newest Directory. Its methods may be called from any
 // goroutine.
-type Store struct{ now atomic.Pointer[Directory] }
+type Store struct{ now atomic.Pointer[Topology] }
 
 // NewStore returns a store that holds d.
-func NewStore(d *Directory) *Store {
+func NewStore(d *Topology) *Store {
 	s := &Store{}
 	s.now.Store(d)
 	return s
 }
 
 // Load returns the newest directory.
-func (s *Store) Load() *Directory { return s.now.Load() }
+func (s *Store) Load() *Topology { return s.now.Load() }
 
 // Reset takes d whatever its epoch: the node begins with it.
-func (s *Store) Reset(d *Directory) { s.now.Store(d) }
+func (s *Store) Reset(d *Topology) { s.now.Store(d) }
 
 // Advance takes d if it is newer than what the store holds, and tells whether.
-func (s *Store) Advance(d *Directory) bool {
+func (s *Store) Advance(d *Topology) bool {
 	for {
 		was := s.now.Load()
 		if was != nil && was.Epoch >= d.Epoch {

@@ -36,7 +36,7 @@ func TestEven(t *testing.T) {
 }
 
 func TestMembers(t *testing.T) {
-	d := &Directory{
+	d := &Topology{
 		Slots: Even(2), Self: 7,
 		Members:     []Member{{Number: 2, ID: "b"}, {Number: 7, ID: "a"}, {Number: MaxMembers, ID: "c"}},
 		Assignments: []Assignment{{Primary: 7}, {Primary: 2}},
@@ -55,7 +55,7 @@ func TestMembers(t *testing.T) {
 	if d.Me().ID != "a" || !d.Mine(0) || d.Mine(1) {
 		t.Errorf("this node is %v and has shard 0: %v, 1: %v", d.Me(), d.Mine(0), d.Mine(1))
 	}
-	if (&Directory{Self: 3}).Me() != nil {
+	if (&Topology{Self: 3}).Me() != nil {
 		t.Error("a node that is no member is one")
 	}
 }
@@ -64,18 +64,18 @@ func TestMembers(t *testing.T) {
 func TestSurvives(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(d *Directory)
+		change func(d *Topology)
 		want   bool
 	}{
-		{"a copy", func(*Directory) {}, true},
-		{"none", func(d *Directory) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
-		{"its process is another one by now", func(d *Directory) { d.Members[1].IncarnationID = 9 }, false},
-		{"it is down", func(d *Directory) { d.Members[1].State = Down }, false},
-		{"it leaves", func(d *Directory) { d.Members[1].State = Leaving }, true},
-		{"it lacks a shard", func(d *Directory) { d.Assignments[1].Bare = true }, false},
-		{"a copy of the other one lacks a shard", func(d *Directory) { d.Assignments[0].Bare = true }, true},
+		{"a copy", func(*Topology) {}, true},
+		{"none", func(d *Topology) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
+		{"its process is another one by now", func(d *Topology) { d.Members[1].IncarnationID = 9 }, false},
+		{"it is down", func(d *Topology) { d.Members[1].State = Down }, false},
+		{"it leaves", func(d *Topology) { d.Members[1].State = Leaving }, true},
+		{"it lacks a shard", func(d *Topology) { d.Assignments[1].Bare = true }, false},
+		{"a copy of the other one lacks a shard", func(d *Topology) { d.Assignments[0].Bare = true }, true},
 	} {
-		d := &Directory{
+		d := &Topology{
 			Slots: Even(2), Members: []Member{{Number: 1, IncarnationID: 4, Standing: Standing{State: Down}}, {Number: 2, IncarnationID: 5}},
 			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
@@ -116,15 +116,15 @@ func TestStatesHaveNames(t *testing.T) {
 // A store never goes back, whoever brings directories in whatever order.
 func TestStoreAdvances(t *testing.T) {
 	var empty Store
-	if empty.Load() != nil || !empty.Advance(&Directory{}) {
+	if empty.Load() != nil || !empty.Advance(&Topology{}) {
 		t.Error("an empty store takes nothing")
 	}
-	s := NewStore(&Directory{Epoch: 5})
+	s := NewStore(&Topology{Epoch: 5})
 	for _, c := range []struct {
 		epoch uint64
 		taken bool
 	}{{4, false}, {5, false}, {6, true}, {6, false}, {9, true}, {8, false}} {
-		if got := s.Advance(&Directory{Epoch: c.epoch}); got != c.taken {
+		if got := s.Advance(&Topology{Epoch: c.epoch}); got != c.taken {
 			t.Errorf("epoch %d is taken: %v", c.epoch, got)
 		}
 	}
@@ -138,7 +138,7 @@ func TestStoreAdvances(t *testing.T) {
 		writing.Go(func() {
 			last := uint64(0)
 			for i := range each {
-				if s.Advance(&Directory{Epoch: uint64(10 + i*writers + w)}) {
+				if s.Advance(&Topology{Epoch: uint64(10 + i*writers + w)}) {
 					taken[w]++
 				}
 				if now := s.Load().Epoch; now < last || now < uint64(10+i*writers+w) {

@@ -12,7 +12,7 @@ import (
 // late, and each at its own time.
 type arbiter struct {
 	w               *World
-	d               directory.Directory
+	topo            directory.Topology
 	acked           []int64 // by number: when a heartbeat was acknowledged last
 	moves           uint64
 	lastIncarnation directory.IncarnationID
@@ -23,14 +23,14 @@ type arbiter struct {
 
 // found makes the cluster of all nodes, with the shards spread evenly.
 func (a *arbiter) found() {
-	a.d = directory.Directory{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
+	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.d.Members = append(a.d.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.folder()}})
+		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.folder()}})
 		a.acked[n.number], a.run[a.lastIncarnation] = a.w.now, n.p
 	}
-	for i := range a.d.Assignments {
-		a.d.Assignments[i] = directory.Assignment{Primary: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
+	for i := range a.topo.Assignments {
+		a.topo.Assignments[i] = directory.Assignment{Primary: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
 	}
 	if a.w.o.Whole {
 		a.real = newAgreement(a.w)
@@ -42,7 +42,7 @@ func (a *arbiter) found() {
 			}
 		}
 		n.p.follow(a.copyFor(n.number))
-		n.p.lease.Acked(n.p.beat(), a.d.Epoch)
+		n.p.lease.Acked(n.p.beat(), a.topo.Epoch)
 		if a.w.o.Replicated || a.w.o.Whole {
 			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
 			n.p.drive.found()
@@ -52,20 +52,20 @@ func (a *arbiter) found() {
 
 func (a *arbiter) nextIncarnation() directory.IncarnationID {
 	a.lastIncarnation++
-	a.d.LastIncarnationID = a.lastIncarnation
+	a.topo.LastIncarnationID = a.lastIncarnation
 	return a.lastIncarnation
 }
 
 // copyFor returns the directory as a node gets it.
-func (a *arbiter) copyFor(n directory.Number) *directory.Directory {
-	d := a.d
+func (a *arbiter) copyFor(n directory.Number) *directory.Topology {
+	d := a.topo
 	d.Self, d.Members, d.Assignments = n, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	return &d
 }
 
 // changed makes a new directory known.
 func (a *arbiter) changed() {
-	a.d.Epoch++
+	a.topo.Epoch++
 	a.announce()
 }
 
@@ -86,7 +86,7 @@ func (a *arbiter) lag() int64 {
 	return a.w.between(1, 100)
 }
 
-func (a *arbiter) tell(p *process, d *directory.Directory, ms int64) {
+func (a *arbiter) tell(p *process, d *directory.Topology, ms int64) {
 	a.w.after(ms, func() {
 		switch {
 		case p.dead:
@@ -100,7 +100,7 @@ func (a *arbiter) tell(p *process, d *directory.Directory, ms int64) {
 
 // heartbeat takes one of a process, and answers it.
 func (a *arbiter) heartbeat(p *process, seq uint64) {
-	m := a.d.Member(p.number)
+	m := a.topo.Member(p.number)
 	switch {
 	case a.real != nil:
 		a.real.heartbeat(p, seq)
@@ -121,7 +121,7 @@ func (a *arbiter) heartbeat(p *process, seq uint64) {
 		return
 	}
 	a.acked[p.number] = a.w.now
-	epoch := a.d.Epoch
+	epoch := a.topo.Epoch
 	a.w.net.send(0, p.number, func() {
 		p.run(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	})
@@ -134,14 +134,14 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 	}
 	a.w.trace("node %d joins again", p.number)
 	if m.Disk != 0 {
-		a.d.PreviousIncarnations = append(slices.Clone(a.d.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
+		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
 	m.IncarnationID = a.nextIncarnation()
 	a.run[m.IncarnationID] = p
 	m.Incarnation, m.State, m.Since = p.incarnation, directory.Up, a.w.now
 	a.acked[p.number] = a.w.now
-	for i := range a.d.Assignments {
-		assigned := &a.d.Assignments[i]
+	for i := range a.topo.Assignments {
+		assigned := &a.topo.Assignments[i]
 		if assigned.Primary == p.number || assigned.To == p.number {
 			assigned.To, assigned.MoveID = 0, 0
 		}
@@ -160,8 +160,8 @@ func (a *arbiter) tick() {
 		a.real.tick()
 		return
 	}
-	for i := range a.d.Members {
-		m := &a.d.Members[i]
+	for i := range a.topo.Members {
+		m := &a.topo.Members[i]
 		if m.State == directory.Up && a.w.now-a.acked[m.Number] >= catalog.DownAfter {
 			a.w.Stats.Downs++
 			a.w.trace("node %d is down", m.Number)
@@ -180,12 +180,12 @@ func (a *arbiter) tick() {
 // unsettled tells that a shard moves, or a node is not up or not in its newest
 // incarnation.
 func (a *arbiter) unsettled() bool {
-	for i := range a.d.Assignments {
-		if a.d.Assignments[i].To != 0 {
+	for i := range a.topo.Assignments {
+		if a.topo.Assignments[i].To != 0 {
 			return true
 		}
 	}
-	for _, m := range a.d.Members {
+	for _, m := range a.topo.Members {
 		if n := a.w.nodes[m.Number]; m.State != directory.Up || n.p == nil || n.p.incarnation != m.Incarnation {
 			return true
 		}
@@ -195,11 +195,11 @@ func (a *arbiter) unsettled() bool {
 
 // move begins to move a shard.
 func (a *arbiter) move() {
-	i := a.w.rng.IntN(len(a.d.Assignments))
+	i := a.w.rng.IntN(len(a.topo.Assignments))
 	to := a.w.someNode().number
-	assigned := &a.d.Assignments[i]
-	from := a.d.Member(assigned.Primary)
-	if a.exchange != nil || to == assigned.Primary || assigned.To != 0 || a.d.Member(to).State != directory.Up || from.State != directory.Up {
+	assigned := &a.topo.Assignments[i]
+	from := a.topo.Member(assigned.Primary)
+	if a.exchange != nil || to == assigned.Primary || assigned.To != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
 	if a.w.o.Faults.Second > 0 && a.real.state.MoveReducesReplication(a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
@@ -229,8 +229,8 @@ func (a *arbiter) end(p *process, m *move, commit bool) {
 
 // endMove is the switch to the target of a move, or gives the move up.
 func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
-	assigned := &a.d.Assignments[shard]
-	if assigned.To == 0 || assigned.MoveID != move || commit && a.d.Member(assigned.To).State == directory.Down {
+	assigned := &a.topo.Assignments[shard]
+	if assigned.To == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.To).State == directory.Down {
 		return false
 	}
 	if commit {

@@ -80,7 +80,7 @@ func (c *client) blockTime() int64 {
 
 // remote tells whether one of the keys is on another node.
 func (p *process) remote(keys [][]byte) bool {
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.Mine(p.env.ShardOf(key)) })
 }
 
@@ -134,7 +134,7 @@ func (c *client) timeUp(mine *claim) {
 // replaced is after a new directory: clients that wait for keys of shards that are
 // elsewhere, or empty now, begin anew, as these have forgotten them, and so do those
 // that wait for a node which has gone down.
-func (c *client) replaced(before, now *directory.Directory) {
+func (c *client) replaced(before, now *directory.Topology) {
 	was := make([]uint64, len(before.Assignments))
 	for i := range was {
 		was[i] = before.Assignments[i].Epoch
@@ -144,7 +144,7 @@ func (c *client) replaced(before, now *directory.Directory) {
 	}
 }
 
-func (c *client) stranded(before, now *directory.Directory) bool {
+func (c *client) stranded(before, now *directory.Topology) bool {
 	return slices.ContainsFunc(c.claim.b.Keys, func(key []byte) bool {
 		primary := now.Assignments[c.w.o.Setup.slots.Shard(slotOf(key))].Primary
 		return now.Member(primary).State == directory.Down && before.Member(primary).State != directory.Down

@@ -80,9 +80,9 @@ func newAgreement(w *World) *agreement {
 // publish makes the state the world's directory.
 func (c *agreement) publish() {
 	a := &c.w.arbiter
-	a.d = *c.state.Directory(c.w.o.Setup.slots, "", 0, nil)
-	c.members[a.d.Epoch] = slices.Clone(c.state.Members())
-	for _, m := range a.d.Members {
+	a.topo = *c.state.Topology(c.w.o.Setup.slots, "", 0, nil)
+	c.members[a.topo.Epoch] = slices.Clone(c.state.Members())
+	for _, m := range a.topo.Members {
 		if p := c.w.nodes[m.Number].p; p != nil && p.incarnation == m.Incarnation {
 			a.run[m.IncarnationID] = p
 		}
@@ -91,7 +91,7 @@ func (c *agreement) publish() {
 
 // known returns a member as a process knows it.
 func (c *agreement) known(p *process, n directory.Number) *catalog.Member {
-	return &c.members[p.env.Where.Load().Epoch][n-1]
+	return &c.members[p.env.Topology.Load().Epoch][n-1]
 }
 
 // propose sends an entry on its way. then, if not nil, is called in the process with each result that comes back.
@@ -115,7 +115,7 @@ func (c *agreement) propose(p *process, e *catalog.Entry, then func(catalog.Resu
 
 // commit carries out an entry.
 func (c *agreement) commit(e *catalog.Entry) catalog.Result {
-	w, before := c.w, c.w.arbiter.d
+	w, before := c.w, c.w.arbiter.topo
 	r := c.state.Apply(c.state.Applied()+1, e.Encode())
 	if !r.Changed {
 		return r
@@ -145,7 +145,7 @@ func (c *agreement) commit(e *catalog.Entry) catalog.Result {
 		s.Failovers++
 		w.checkFailover(&before, e)
 	}
-	for i, a := range w.arbiter.d.Assignments {
+	for i, a := range w.arbiter.topo.Assignments {
 		if a.LostAt != before.Assignments[i].LostAt {
 			w.fail("the catalog gives up the data of shard %d by %v", i, e)
 		}

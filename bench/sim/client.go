@@ -136,7 +136,7 @@ func (c *client) hurry(o *op, at int64) {
 
 // epochs returns the epochs of all shards as the process knows them.
 func (p *process) epochs() (epochs []uint64) {
-	for _, assigned := range p.env.Where.Load().Assignments {
+	for _, assigned := range p.env.Topology.Load().Assignments {
 		epochs = append(epochs, assigned.Epoch)
 	}
 	return epochs

@@ -48,10 +48,10 @@ func (p *process) supersede() {
 // partner gives each member that is up a partner that is.
 func (a *arbiter) assignReplicas() {
 	changed := false
-	for i := range a.d.Members {
-		m, next := &a.d.Members[i], directory.Replica{}
-		for k := 1; k < len(a.d.Members) && next.Member == 0; k++ {
-			if o := &a.d.Members[(i+k)%len(a.d.Members)]; o.State == directory.Up {
+	for i := range a.topo.Members {
+		m, next := &a.topo.Members[i], directory.Replica{}
+		for k := 1; k < len(a.topo.Members) && next.Member == 0; k++ {
+			if o := &a.topo.Members[(i+k)%len(a.topo.Members)]; o.State == directory.Up {
 				next = directory.Replica{Member: o.Number, IncarnationID: o.IncarnationID}
 			}
 		}
@@ -66,7 +66,7 @@ func (a *arbiter) assignReplicas() {
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
 func (a *arbiter) failOver(m *directory.Member) {
-	heir, was := a.d.Member(m.InSync[0].Member), a.run[m.IncarnationID]
+	heir, was := a.topo.Member(m.InSync[0].Member), a.run[m.IncarnationID]
 	if heir == nil || heir.State != directory.Up || heir.IncarnationID != m.InSync[0].IncarnationID || was == nil {
 		return
 	}
@@ -74,8 +74,8 @@ func (a *arbiter) failOver(m *directory.Member) {
 	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.IncarnationID, m.Number)
 	was.supersede()
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
-	for i := range a.d.Assignments {
-		s := &a.d.Assignments[i]
+	for i := range a.topo.Assignments {
+		s := &a.topo.Assignments[i]
 		if s.Primary == m.Number || s.To == m.Number {
 			s.To, s.MoveID = 0, 0
 		}
@@ -85,13 +85,13 @@ func (a *arbiter) failOver(m *directory.Member) {
 		}
 	}
 	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: heir.Number, As: m.IncarnationID, Log: m.IncarnationID}}
-	for _, f := range a.d.PreviousIncarnations {
+	for _, f := range a.topo.PreviousIncarnations {
 		if f.Member == m.Number {
 			f.Member, f.Log = heir.Number, m.IncarnationID
 		}
 		former = append(former, f)
 	}
-	a.d.PreviousIncarnations = former
+	a.topo.PreviousIncarnations = former
 	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [directory.MaxReplicationFactor - 1]directory.Replica{}
 	a.changed()
 }
@@ -131,7 +131,7 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 	} else if found = p.promoteFrom(of); found == nil {
 		return nil
 	}
-	for i, a := range p.env.Where.Load().Assignments {
+	for i, a := range p.env.Topology.Load().Assignments {
 		if kept, ok := found.Shards[i]; ok && a.HandedOver() { // it was taken out of the copy
 			kept.KS.Close()
 			delete(found.Shards, i)
@@ -148,7 +148,7 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 	}
 	p.promoted[of] = r
 	r.Revive(p.sagas)
-	r.Keep(p.env.Where.Load(), of)
+	r.Keep(p.env.Topology.Load(), of)
 	return r
 }
 

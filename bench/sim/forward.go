@@ -76,7 +76,7 @@ func (f *forwarded) send() {
 	args := toArgs(f.op.words)
 	in := slot.Of(args[f.cmd.KeyPos])
 	index := p.env.Slots.Shard(in)
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	assigned := d.Assignments[index]
 	if assigned.Primary == p.number {
 		if !p.serving() {

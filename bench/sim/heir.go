@@ -22,11 +22,11 @@ type promotion struct {
 	yield  func(struct{}) bool // waits; false: the process has ended
 	resume func()              // nil: the process takes nothing over just now
 	stop   func()
-	later  []*directory.Directory // that have come meanwhile
+	later  []*directory.Topology // that have come meanwhile
 }
 
 // takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
-func (p *process) promoteAll(before, d *directory.Directory, then func()) {
+func (p *process) promoteAll(before, d *directory.Topology, then func()) {
 	h := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		if h.yield = yield; p.w.o.Whole {
@@ -69,7 +69,7 @@ func (p *process) stepDown() {
 
 // freeCopies frees the copies of processes that have ended, unless the product keeps them.
 func (p *process) freeReplicas() {
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	for of, was := range p.w.arbiter.run { // the order has no effect
 		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
 			r.end().Close()
@@ -97,7 +97,7 @@ func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 		used = append(used, c)
 		return estate{c}
 	}
-	all, err := takeover.Take(p.env.Where.Load(), of, estate{r}, copies, links)
+	all, err := takeover.Take(p.env.Topology.Load(), of, estate{r}, copies, links)
 	if err != nil && !p.dead {
 		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
 	}
@@ -139,7 +139,7 @@ func (r *replica) cut() {
 
 // promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
 func (w *World) firstPreparer(id changelog.Saga) *process {
-	for n := directory.IncarnationID(1); n <= w.arbiter.d.LastIncarnationID; n++ {
+	for n := directory.IncarnationID(1); n <= w.arbiter.topo.LastIncarnationID; n++ {
 		if p := w.arbiter.run[n]; p != nil && p.cut != nil && p.promised[id] != 0 {
 			return p
 		}
@@ -260,7 +260,7 @@ func (h holder) End() { h.l.broken = true }
 // checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
 // answers for. A copy that is behind is looked at once it has carried out all.
 func (w *World) checkSurvivors() {
-	d := &w.arbiter.d
+	d := &w.arbiter.topo
 	for i, a := range d.Assignments {
 		for _, h := range a.Holders {
 			at := w.arbiter.run[h]

@@ -120,7 +120,7 @@ func (l *ledger) values() map[string]int {
 	for i := range books {
 		name := fmt.Sprint("book", i)
 		at := l.w.o.Setup.slots.Shard(slotOf([]byte(name)))
-		e := l.w.nodes[l.w.arbiter.d.Assignments[at].Primary].p.shards[at].engine
+		e := l.w.nodes[l.w.arbiter.topo.Assignments[at].Primary].p.shards[at].engine
 		for _, word := range strings.Fields(l.w.o.Setup.do(e, 0, []string{"LRANGE", name, "0", "-1"})) {
 			found[word]++
 		}

@@ -63,7 +63,7 @@ func (w *World) beginGracefulRestart() {
 
 // tendRest is the tick of a process's planned stop, and of its exchange.
 func (p *process) tickGracefulRestart() {
-	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
+	w, c, d := p.w, p.w.arbiter.real, p.env.Topology.Load()
 	own, over := lentBy(d, 0), w.now-p.restsSince > restartTimeout
 	switch {
 	case p.promotion.resume != nil:
@@ -92,13 +92,13 @@ func (p *process) tickGracefulRestart() {
 
 // spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
 func (p *process) mayStop() bool {
-	return p.w.arbiter.d.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
+	return p.w.arbiter.topo.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
 		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
 	})
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: this node's own.
-func lentBy(d *directory.Directory, preferred directory.Number) (all []directory.Kept) {
+func lentBy(d *directory.Topology, preferred directory.Number) (all []directory.Kept) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary == preferred {
 			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
@@ -109,7 +109,7 @@ func lentBy(d *directory.Directory, preferred directory.Number) (all []directory
 
 // tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
 func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	for _, m := range d.Members {
 		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.stream(m.Number)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
@@ -130,7 +130,7 @@ func (o *replicaSender) gets(a *directory.Assignment) bool {
 
 // giveBack gives shards back to a member that has lent them, once it has copies of them.
 func (p *process) switchBack() {
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	for _, o := range p.partners {
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
 		if len(lent) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == directory.Up && (o.inSync || o.guest) && !o.leaves && has(o.has, lent) {
@@ -178,7 +178,7 @@ func (g *switchover) each(p *process, f func(*engine.Engine)) {
 
 // tick does the next step of the exchange.
 func (g *switchover) tick(p *process) {
-	w, c, d := p.w, p.w.arbiter.real, p.env.Where.Load()
+	w, c, d := p.w, p.w.arbiter.real, p.env.Topology.Load()
 	moved := func(k directory.Kept) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
 	unsealed := func(k directory.Kept) bool { return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed() }
 	switch {
@@ -223,7 +223,7 @@ func (g *switchover) tick(p *process) {
 }
 
 // exchanged closes the shards that a process has handed over by a new directory, and keeps their data. It takes those that it was handed out of its copies.
-func (p *process) applySwitchovers(before, d *directory.Directory) {
+func (p *process) applySwitchovers(before, d *directory.Topology) {
 	for i, a := range d.Assignments {
 		switch {
 		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
@@ -288,8 +288,8 @@ func (l *switchoverState) free() {
 
 // awaits tells whether a process has been handed shards by another one, and has not followed that yet.
 func awaits(p, from *process) bool {
-	known := p.env.Where.Load().Assignments
-	for i, a := range p.w.arbiter.d.Assignments {
+	known := p.env.Topology.Load().Assignments
+	for i, a := range p.w.arbiter.topo.Assignments {
 		if a.HandedOver() && a.Primary == p.number && p.w.arbiter.run[a.PromotedFrom] == from && (known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
 			return true
 		}

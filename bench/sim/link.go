@@ -205,7 +205,7 @@ func (r *replica) end() *replay.State {
 
 // promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
 // that cannot serve.
-func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
+func (w *World) checkFailover(before *directory.Topology, e *catalog.Entry) {
 	s := w.arbiter.real.state
 	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
 	was := w.arbiter.run[dead.IncarnationID]
@@ -226,7 +226,7 @@ func (w *World) checkFailover(before *directory.Directory, e *catalog.Entry) {
 
 // checkCopies checks the invariant on which all hangs: each copy that the catalog counts has the log as far as it was ever safe.
 func (w *World) checkInSyncReplicas() {
-	d := &w.arbiter.d
+	d := &w.arbiter.topo
 	for _, m := range d.Members {
 		for _, c := range m.InSync {
 			primary, at := w.arbiter.run[m.IncarnationID], w.arbiter.run[c.IncarnationID]
@@ -243,7 +243,7 @@ func (w *World) checkInSyncReplicas() {
 
 // protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail, or with three copies any two.
 func (w *World) fullyReplicated() bool {
-	d := &w.arbiter.d
+	d := &w.arbiter.topo
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
 		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Restarting || p.switchover != nil || !inRing(d, &m) ||

@@ -82,7 +82,7 @@ func (m *move) tick(p *process) {
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
 	s := p.stream(m.to)
-	if s == nil || p.w.o.Whole && s.to.env.Where.Load().Assignments[m.shard].MoveID != m.id {
+	if s == nil || p.w.o.Whole && s.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return
 	}
 	e.BeginExport(m.id)
@@ -114,7 +114,7 @@ func (m *move) send(p *process) {
 // receive takes the data at the target.
 func (p *process) receive(m *move, chunks [][]byte) bool {
 	s := p.shard(m.shard)
-	if !s.engine.Closed() || p.w.o.Whole && p.env.Where.Load().Assignments[m.shard].MoveID != m.id {
+	if !s.engine.Closed() || p.w.o.Whole && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return false
 	}
 	s.engine.BeginImport(m.id, shard.Makers())

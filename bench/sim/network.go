@@ -191,7 +191,7 @@ func (n *network) oneWay(links [][2]directory.Number) bool {
 func (n *node) watch() {
 	w := n.w
 	if n.p == nil || !n.p.serving() || w.net.cut(n.number, 0) || w.net.cut(0, n.number) ||
-		w.arbiter.d.Member(n.number).State != directory.Up {
+		w.arbiter.topo.Member(n.number).State != directory.Up {
 		n.illUntil = w.now + convalescence
 	}
 }

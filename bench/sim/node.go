@@ -240,13 +240,13 @@ func (p *process) renew(change func(*catalog.Lease)) {
 
 // down tells whether a node is known not to answer.
 func (p *process) down(n directory.Number) bool {
-	m := p.env.Where.Load().Member(n)
+	m := p.env.Topology.Load().Member(n)
 	return m == nil || m.State == directory.Down || p.suspected[n]
 }
 
 // joined tells whether the cluster knows this process.
 func (p *process) joined() bool {
-	m := p.env.Where.Load().Me()
+	m := p.env.Topology.Load().Me()
 	return m != nil && m.Incarnation == p.incarnation
 }
 
@@ -265,13 +265,13 @@ func (p *process) beat() uint64 {
 }
 
 // follow takes a newer directory, as coordinator.Node does.
-func (p *process) follow(d *directory.Directory) {
+func (p *process) follow(d *directory.Topology) {
 	if p.promotion.resume != nil {
 		p.promotion.later = append(p.promotion.later, d)
 		return
 	}
-	before := p.env.Where.Load()
-	if !p.env.Where.Advance(d) {
+	before := p.env.Topology.Load()
+	if !p.env.Topology.Advance(d) {
 		return
 	}
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
@@ -289,7 +289,7 @@ func (p *process) follow(d *directory.Directory) {
 }
 
 // arrange opens and closes shards and streams as a new directory says.
-func (p *process) applyAssignments(before, d *directory.Directory) {
+func (p *process) applyAssignments(before, d *directory.Topology) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
 		case assigned.Primary != p.number:
@@ -357,7 +357,7 @@ func (p *process) broken(to directory.Number, suspected bool) {
 
 // updateStreams drops the streams to nodes that are down or have another process,
 // and dials the others.
-func (p *process) updateStreams(d *directory.Directory) {
+func (p *process) updateStreams(d *directory.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Number == p.number {
@@ -385,7 +385,7 @@ func (p *process) connect(to *process) {
 // is there.
 func (p *process) dial(to directory.Number) {
 	p.after(p.w.between(5, 300), func() {
-		m, other := p.env.Where.Load().Member(to), p.w.nodes[to].p
+		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p
 		if p.streams[to] != nil || m == nil || m.State == directory.Down {
 			return
 		}

@@ -56,7 +56,7 @@ func (p *process) tickReplication() {
 	if !p.joined() {
 		return
 	}
-	d := p.env.Where.Load()
+	d := p.env.Topology.Load()
 	wanted, ready := placement.Replicas(d.Members, p.number, d.ReplicationFactor-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
@@ -105,7 +105,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 
 // tick does the next thing that the partner needs.
 func (o *replicaSender) tick() {
-	p, d := o.p, o.p.env.Where.Load()
+	p, d := o.p, o.p.env.Topology.Load()
 	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.Bare })
 	switch {
 	case o.full() && p.w.chance(outgrows):
@@ -118,7 +118,7 @@ func (o *replicaSender) tick() {
 		o.until = p.w.now + maxSilence
 		p.log.Pass()
 		o.ask(func(has map[int]uint64, arriving []int) {
-			if o.until = 0; !o.leaves && o.sync == nil && p.env.Where.Load().Layout() == d.Layout() {
+			if o.until = 0; !o.leaves && o.sync == nil && p.env.Topology.Load().Layout() == d.Layout() {
 				o.heard(has, arriving)
 			}
 		})
@@ -129,7 +129,7 @@ func (o *replicaSender) tick() {
 
 // heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
 func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
-	p, d := o.p, o.p.env.Where.Load()
+	p, d := o.p, o.p.env.Topology.Load()
 	var all []directory.Kept
 	for i := range d.Assignments {
 		switch s := p.shard(i); {
@@ -196,7 +196,7 @@ func (o *replicaSender) tell(all []directory.Kept) {
 		})
 		return
 	}
-	if d := p.env.Where.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
+	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.Kept) bool {

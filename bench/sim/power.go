@@ -37,7 +37,7 @@ func (marked) RecoveryPointsEnabled() bool { return true }
 
 // Ready implements marks.Disk.
 func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
-	d := m.p.env.Where.Load()
+	d := m.p.env.Topology.Load()
 	return m.p.joined() && d.Me().IncarnationID == process && d.Layout() == layout
 }
 
@@ -58,7 +58,7 @@ type marking struct {
 
 // mark begins an attempt, if there is a leader.
 func (c *agreement) startRecoveryPoint() {
-	w, d := c.w, &c.w.arbiter.d
+	w, d := c.w, &c.w.arbiter.topo
 	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
 	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, Layout: d.Layout()}
@@ -117,7 +117,7 @@ func (m *marking) onResponses(step int, positions []catalog.Position) {
 func (w *World) blackout() {
 	c := w.arbiter.real
 	last := c.state.LastRecoveryPoint()
-	for _, m := range w.arbiter.d.Members {
+	for _, m := range w.arbiter.topo.Members {
 		if p := w.nodes[m.Number].p; last.Of(m.IncarnationID).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
 			return
 		}

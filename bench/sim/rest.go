@@ -36,7 +36,7 @@ func (w *World) gracefulRestart() {
 	if w.arbiter.exchange != nil || !w.agreed() || w.net.severed() {
 		return
 	}
-	d := &w.arbiter.d
+	d := &w.arbiter.topo
 	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
 	to := d.Member(x.from.number).InSync[0].Member
 	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
@@ -90,7 +90,7 @@ func (x *exchange) tick() {
 // commit is the catalog's entry.
 func (x *exchange) commit() {
 	p, w := x.from, x.from.w
-	m := w.arbiter.d.Member(p.number)
+	m := w.arbiter.topo.Member(p.number)
 	if x.decided || m.Incarnation != p.incarnation || m.State == directory.Down {
 		return
 	}
@@ -111,7 +111,7 @@ func (x *exchange) commit() {
 		} else {
 			w.Stats.Returned++
 		}
-		w.arbiter.d.Assignments[i], x.to.handed[i] = a, image
+		w.arbiter.topo.Assignments[i], x.to.handed[i] = a, image
 	}
 	if w.arbiter.changed(); x.lent {
 		x.since = w.now
@@ -123,7 +123,7 @@ func (x *exchange) commit() {
 func (x *exchange) end() {
 	p, w := x.from, x.from.w
 	p.after(moveTick, func() {
-		switch busy := p.sagas.Live() > 0 || p.env.Where.Load().Epoch < w.arbiter.d.Epoch; {
+		switch busy := p.sagas.Live() > 0 || p.env.Topology.Load().Epoch < w.arbiter.topo.Epoch; {
 		case busy && w.now-x.since < exchangePatience:
 			x.end()
 		case !w.calm && p.node.mayFail():

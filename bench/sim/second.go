@@ -123,7 +123,7 @@ func (o *Options) replicationFactor() int {
 
 // inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
 // after a failure, an heir may have no holder: see ARCHITECTURE.md.
-func inRing(d *directory.Directory, m *directory.Member) bool {
+func inRing(d *directory.Topology, m *directory.Member) bool {
 	if d.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
 	}
@@ -133,6 +133,6 @@ func inRing(d *directory.Directory, m *directory.Member) bool {
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
-func lacking(d *directory.Directory, at directory.Replica) bool {
+func lacking(d *directory.Topology, at directory.Replica) bool {
 	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.In(at.IncarnationID) })
 }

@@ -51,7 +51,7 @@ func (s *Setup) newEnv(number directory.Number) *saga.Env {
 	env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{Slots: slot.Count, Seed: seedOfShards, Handlers: s.handlers, Effects: silent{}})
 	}
-	env.Where = directory.NewStore(&directory.Directory{
+	env.Topology = directory.NewStore(&directory.Topology{
 		Slots: s.slots, Self: number, Assignments: make([]directory.Assignment, s.shards),
 	})
 	return env

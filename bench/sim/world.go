@@ -312,7 +312,7 @@ func (w *World) ended() bool {
 	}
 	switch {
 	case w.o.Whole && w.now > w.awakeAt+healLimit && !w.healed():
-		w.fail("not all shards are open and have their copies: %+v", w.arbiter.d)
+		w.fail("not all shards are open and have their copies: %+v", w.arbiter.topo)
 	case w.calmedAt == 0:
 		if w.now > startTime+2*lifetime {
 			w.fail("the nodes do not come to know of each other")
@@ -369,7 +369,7 @@ func (w *World) healed() bool {
 // agreed tells that all nodes serve under the same directory and have streams.
 func (w *World) agreed() bool {
 	for _, n := range w.nodes[1:] {
-		if n.p == nil || !n.p.serving() || n.p.drive.troubled() || n.p.env.Where.Load().Epoch != w.arbiter.d.Epoch {
+		if n.p == nil || !n.p.serving() || n.p.drive.troubled() || n.p.env.Topology.Load().Epoch != w.arbiter.topo.Epoch {
 			return false
 		}
 		for _, o := range w.nodes[1:] {
@@ -379,7 +379,7 @@ func (w *World) agreed() bool {
 		}
 	}
 	for i := range w.newest {
-		if w.newest[i] != w.arbiter.d.Assignments[i].Epoch {
+		if w.newest[i] != w.arbiter.topo.Assignments[i].Epoch {
 			return false
 		}
 	}

@@ -25,7 +25,7 @@ func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
 // threeNodes is a cluster of which one node is down and one shard moves.
 func threeNodes() *session.ClusterStatus {
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(4), Epoch: 40, ClusterID: testID(9), Cluster: "shop", Self: 1, Leader: 2,
 		Voters: []directory.Number{1, 2, 3},
 		Assignments: []directory.Assignment{
@@ -255,13 +255,13 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*gateway.Config
 	if c != nil {
 		g.Server.Cluster = c
 		g.Server.ClientCount() // takes the lock that sessions are opened under: they see it
-		d := *g.Server.Env.Where.Load()
+		d := *g.Server.Env.Topology.Load()
 		d.Epoch, d.Members = 2, nil
 		for i := 1; i <= 3; i++ {
 			d.Members = append(d.Members, directory.Member{Number: directory.Number(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
 		d.Members[2].State = directory.Down
-		g.Server.Env.Where.Advance(&d)
+		g.Server.Env.Topology.Advance(&d)
 	}
 	return strconv.Itoa(g.Addr().Port)
 }

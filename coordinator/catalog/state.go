@@ -88,11 +88,11 @@ func (s *State) Owned(n directory.Number) (count int) {
 
 // Directory returns the state as a directory, for the node with this identity. leader and voters are raft ids.
 // slots must have the catalog's number of shards.
-func (s *State) Directory(slots *directory.Slots, self string, leader uint64, voters []uint64) *directory.Directory {
+func (s *State) Topology(slots *directory.Slots, self string, leader uint64, voters []uint64) *directory.Topology {
 	if slots.Shards() != len(s.shards) {
 		panic("catalog: a directory of another number of shards")
 	}
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),

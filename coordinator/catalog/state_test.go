@@ -220,7 +220,7 @@ func TestDirectory(t *testing.T) {
 	move := apply(NewMoveBegin(1, 1, id("b"))).Move
 	apply(NewDown(s.ByID(id("c")), 7, nil, 30))
 	slots := directory.Even(2)
-	got := s.Directory(slots, id("b"), 'a', []uint64{'c', 'a', 99})
+	got := s.Topology(slots, id("b"), 'a', []uint64{'c', 'a', 99})
 	member := func(n directory.Number, l string) directory.Member {
 		m := someone(l, 1, 0).Member
 		m.Number, m.IncarnationID, m.Since = n, directory.IncarnationID(n), 1
@@ -228,7 +228,7 @@ func TestDirectory(t *testing.T) {
 	}
 	down := member(3, "c")
 	down.State, down.Since = directory.Down, 30
-	want := &directory.Directory{
+	want := &directory.Topology{
 		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
 		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, Since: 1}, {Primary: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},

@@ -154,7 +154,7 @@ func (c *Cluster) resume(ctx context.Context) error {
 		return fmt.Errorf("--dir %s is of a node of cluster %q: give --cluster %[2]s, or another --dir for cluster %q",
 			c.o.Dir, name, c.o.Cluster)
 	}
-	if id != "" && c.o.Isolated && len(c.Directory().Members) > 1 {
+	if id != "" && c.o.Isolated && len(c.Topology().Members) > 1 {
 		return fmt.Errorf("--dir %s belongs to a cluster of several nodes: leave out --isolated, or give another --dir", c.o.Dir)
 	}
 	if id != "" {
@@ -259,7 +259,7 @@ func (c *Cluster) me() catalog.Member {
 }
 
 // Directory returns the catalog as this node knows it, with the present leader and voters.
-func (c *Cluster) Directory() *directory.Directory { return c.store.directory() }
+func (c *Cluster) Topology() *directory.Topology { return c.store.topology() }
 
 // Name returns the node's name.
 func (c *Cluster) Name() string { return c.o.Name }

@@ -18,12 +18,12 @@ func TestLeaderDies(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	dead := g.leader()
-	number := dead.Directory().Self
+	number := dead.Topology().Self
 	dead.stop()
 	// An election takes less than a lease, so nobody else has to stop serving; on a
 	// busy machine it may take longer.
 	g.all("a new leader", func(n *node) bool {
-		d := n.Directory()
+		d := n.Topology()
 		return d.Leader != 0 && d.Leader != number && d.Member(number).State == directory.Down
 	})
 	g.all("a lease", (*node).serves)
@@ -89,18 +89,18 @@ func TestCutOff(t *testing.T) {
 	if cut.raft().Status().Conf.Votes(cut.id.RaftID) {
 		cut = g.nodes[2]
 	}
-	number := cut.Directory().Self
+	number := cut.Topology().Self
 	g.cut(cut, true)
 	g.wait("the end of the lease", func() bool { return !cut.serves() })
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == cut })
 	for _, n := range others {
-		g.wait("down", func() bool { return n.Directory().Member(number).State == directory.Down })
+		g.wait("down", func() bool { return n.Topology().Member(number).State == directory.Down })
 	}
 	if cut.serves() {
 		t.Error("it serves while others take it for down")
 	}
 	g.cut(cut, false)
-	g.all("up", func(n *node) bool { return n.Directory().Member(number).State == directory.Up })
+	g.all("up", func(n *node) bool { return n.Topology().Member(number).State == directory.Up })
 	g.all("a lease", (*node).serves)
 }
 
@@ -154,12 +154,12 @@ func TestReport(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	to := g.nodes[1]
-	if err := to.Move(within(t), 3, to.Directory().Self); err != nil {
+	if err := to.Move(within(t), 3, to.Topology().Self); err != nil {
 		t.Fatal(err)
 	}
 	var move uint64
 	g.wait("the move", func() bool {
-		move = g.nodes[0].Directory().Assignments[3].MoveID
+		move = g.nodes[0].Topology().Assignments[3].MoveID
 		return move != 0
 	})
 	n := g.nodes[0]
@@ -172,13 +172,13 @@ func TestReport(t *testing.T) {
 		return complete && len(r.Heard) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 && r.Keys[5] == Unknown &&
 			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 && r.Moves[0].KeysLeft == 3
 	})
-	if err := to.Move(within(t), 99, to.Directory().Self); err != catalog.UnknownShard {
+	if err := to.Move(within(t), 99, to.Topology().Self); err != catalog.UnknownShard {
 		t.Errorf("a shard that there is not: %v", err)
 	}
 	if err := g.nodes[2].EndMove(within(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the new owner", func(n *node) bool { return n.Directory().Assignments[3].Primary == to.Directory().Self })
+	g.all("the new owner", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
 	if _, err := g.nodes[2].Rebalance(within(t)); err != nil {
 		t.Error(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 // has returns all shards of a node with their epochs, as a copy of all its data has them.
 func (n *node) has() (all []directory.Kept) {
-	d := n.Directory()
+	d := n.Topology()
 	for i, p := range d.Assignments {
 		if p.Primary == d.Self {
 			all = append(all, directory.Kept{Shard: i, Epoch: p.Epoch})
@@ -21,7 +21,7 @@ func (n *node) has() (all []directory.Kept) {
 }
 
 func (n *node) process() directory.Replica {
-	me := n.Directory().Me()
+	me := n.Topology().Me()
 	return directory.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
 }
 
@@ -40,7 +40,7 @@ func (g *group) still() {
 		g.t.Fatal(err)
 	}
 	g.all("no moves", func(n *node) bool {
-		return !slices.ContainsFunc(n.Directory().Assignments, func(p directory.Assignment) bool { return p.To != 0 })
+		return !slices.ContainsFunc(n.Topology().Assignments, func(p directory.Assignment) bool { return p.To != 0 })
 	})
 }
 
@@ -65,14 +65,14 @@ func TestTakeOver(t *testing.T) {
 	if err := lost.AddReplica(within(t), other.process(), lost.has()[1:]); !errors.Is(err, catalog.ShardMissing) {
 		t.Error("a copy without a shard:", err)
 	}
-	was := lost.Directory().Me()
+	was := lost.Topology().Me()
 	g.cut(lost, true)
 	taken := func(n *node) bool {
-		d := n.Directory()
-		return owned(d, was.Number) == 0 && owned(d, heir.Directory().Self) == 8
+		d := n.Topology()
+		return owned(d, was.Number) == 0 && owned(d, heir.Topology().Self) == 8
 	}
 	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
-	d := heir.Directory()
+	d := heir.Topology()
 	if responses, as := d.Heir(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
@@ -90,7 +90,7 @@ func TestTakeOver(t *testing.T) {
 	o := g.again(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Directory().Me(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
+	if now := n.Topology().Me(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
 		t.Errorf("%+v was %+v", now, was)
 	}
 	g.oneCluster(3)
@@ -113,8 +113,8 @@ func TestCopyTakesOverFirst(t *testing.T) {
 	g.copyAt(n, g.nodes[0])
 	g.wait("the data on the disk", func() bool { return len(disk.Kept()) == 6 })
 	n = g.start(g.again(n, true))
-	d := n.Directory()
-	if owned(d, d.Self) != 0 || owned(d, g.nodes[0].Directory().Self) != 12 || !n.log.has("given up its data") {
+	d := n.Topology()
+	if owned(d, d.Self) != 0 || owned(d, g.nodes[0].Topology().Self) != 12 || !n.log.has("given up its data") {
 		t.Errorf("%+v\n%s", d.Assignments, n.log.text.String())
 	}
 }
@@ -125,7 +125,7 @@ func TestAloneIsTakenOver(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	n, by := g.nodes[1], g.nodes[2]
-	number, refused := n.Directory().Self, false
+	number, refused := n.Topology().Self, false
 	g.wait("the takeover", func() bool {
 		// On a slow machine the leader may have changed, or not have heard the others: then it has another opinion.
 		switch err := n.DropReplica(within(t), by.process(), true, false); {
@@ -136,7 +136,7 @@ func TestAloneIsTakenOver(t *testing.T) {
 		default:
 			t.Fatal(err)
 		}
-		return by.Directory().Member(number).Incarnation == 0
+		return by.Topology().Member(number).Incarnation == 0
 	})
 	if !refused {
 		t.Error("it was allowed to go on alone")
@@ -153,15 +153,15 @@ func TestForgetKeepsCopy(t *testing.T) {
 	g.all("shards", func(n *node) bool { return n.Owned() == 4 })
 	g.still()
 	lost, other, heir := g.nodes[2], g.nodes[0], g.start(g.joiner())
-	g.all("the new member", func(n *node) bool { return len(n.Directory().Members) == 4 })
+	g.all("the new member", func(n *node) bool { return len(n.Topology().Members) == 4 })
 	g.copyAt(lost, heir)
 	if err := heir.Cluster.BeginGracefulRestart(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	number := lost.Directory().Self
+	number := lost.Topology().Self
 	g.cut(lost, true)
-	g.wait("it is down", func() bool { return other.Directory().Member(number).State == directory.Down })
+	g.wait("it is down", func() bool { return other.Topology().Member(number).State == directory.Down })
 	if err := other.Forget(within(t), number); !errors.Is(err, catalog.FailoverPending) {
-		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Directory()))
+		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Topology()))
 	}
 }

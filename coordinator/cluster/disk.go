@@ -167,7 +167,7 @@ var errGivenUp = errors.New("the cluster has given up this node and its data: st
 
 // expelled tells whether a running node with shards on its disk has been removed from the catalog. It must not join
 // again by itself, as it would have to forget them.
-func (f *follower) expelled(d *directory.Directory) bool {
+func (f *follower) expelled(d *directory.Topology) bool {
 	return f.c.o.Disk != nil && f.last != nil && d.Self == 0 && owned(f.last, f.last.Self) > 0 && !f.c.leaving.Swap(true)
 }
 

@@ -42,7 +42,7 @@ func (g *group) spread() {
 	g.t.Helper()
 	g.wait("shards on all nodes", func() bool {
 		n := g.up()[0]
-		d, moving := n.Directory(), false
+		d, moving := n.Topology(), false
 		for i, p := range d.Assignments {
 			if p.To != 0 { // nobody here has data to move
 				moving = true
@@ -52,12 +52,12 @@ func (g *group) spread() {
 		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.Owned() < 12/len(g.up()) })
 	})
 	g.all("the same of all", func(n *node) bool {
-		return slices.Equal(n.Directory().Assignments, g.up()[0].Directory().Assignments)
+		return slices.Equal(n.Topology().Assignments, g.up()[0].Topology().Assignments)
 	})
 }
 
 // lostShards returns the shards that have lost their data.
-func lostShards(d *directory.Directory) (shards []int) {
+func lostShards(d *directory.Topology) (shards []int) {
 	for i, p := range d.Assignments {
 		if p.LostAt != 0 {
 			shards = append(shards, i)
@@ -72,7 +72,7 @@ func TestAllComeBack(t *testing.T) {
 	t.Parallel()
 	g := durables(t, 3)
 	g.voters(3)
-	was := g.nodes[0].Directory()
+	was := g.nodes[0].Topology()
 	old := g.nodes
 	for _, n := range old {
 		n.stop()
@@ -91,7 +91,7 @@ func TestAllComeBack(t *testing.T) {
 	g.start(old[1].o)
 	g.oneCluster(3)
 	g.all("a lease", (*node).serves)
-	now := g.nodes[0].Directory()
+	now := g.nodes[0].Topology()
 	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
 		t.Errorf("shards %v were lost", gone)
 	}
@@ -119,7 +119,7 @@ func handUnopened(t *testing.T) error {
 	g.voters(3)
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
-	d, at := from.Directory(), to.Directory().Me()
+	d, at := from.Topology(), to.Topology().Me()
 	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
 	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.Me().IncarnationID}
@@ -127,7 +127,7 @@ func handUnopened(t *testing.T) error {
 	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
-	if gone := lostShards(g.start(to.o).Directory()); len(gone) > 0 {
+	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
 		t.Errorf("shards %v were lost", gone)
 	}
 	return nil
@@ -139,10 +139,10 @@ func TestGivenUp(t *testing.T) {
 	g := durables(t, 3)
 	g.voters(3)
 	n := g.nodes[2]
-	number := n.Directory().Self
+	number := n.Topology().Self
 	n.stop()
 	by := g.nodes[0]
-	g.wait("down", func() bool { return by.Directory().Member(number).State == directory.Down })
+	g.wait("down", func() bool { return by.Topology().Member(number).State == directory.Down })
 	g.wait("the end of its membership", func() bool { return by.Forget(within(t), number) == nil })
 	g.start(g.again(n, false))
 	g.oneCluster(3)
@@ -167,7 +167,7 @@ func TestDiskMissing(t *testing.T) {
 	}
 	g.start(g.again(g.nodes[1], false))
 	g.oneCluster(2)
-	if gone := lostShards(g.nodes[0].Directory()); len(gone) > 0 {
+	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
 		t.Errorf("shards %v were lost", gone)
 	}
 }
@@ -179,7 +179,7 @@ func TestStoppedInTurn(t *testing.T) {
 	g := durables(t, 3)
 	g.voters(3)
 	g.carry()
-	was, old := g.nodes[0].Directory(), g.nodes
+	was, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
 		if err := n.Leave(within(t), false); (i == 2) != errors.Is(err, ErrKept) || err != nil && i < 2 {
 			t.Fatalf("%s leaves with %v", n.o.Name, err)
@@ -205,7 +205,7 @@ func TestStoppedInTurn(t *testing.T) {
 		g.add(n)
 	}
 	g.oneCluster(3)
-	now := g.nodes[0].Directory()
+	now := g.nodes[0].Topology()
 	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
 		t.Errorf("shards %v were lost, cluster %s was %s", gone, now.ClusterID, was.ClusterID)
 	}
@@ -240,8 +240,8 @@ func TestStoppedAtOnce(t *testing.T) {
 	}
 	g.together(all...)
 	g.oneCluster(3)
-	if gone := lostShards(g.nodes[0].Directory()); len(gone) > 0 {
-		t.Errorf("shards %v were lost, the first is %+v; %q", gone, g.nodes[0].Directory().Assignments[gone[0]], had)
+	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
+		t.Errorf("shards %v were lost, the first is %+v; %q", gone, g.nodes[0].Topology().Assignments[gone[0]], had)
 	}
 }
 
@@ -254,9 +254,9 @@ func TestGivenUpAlive(t *testing.T) {
 	if g.leader() == off {
 		off = g.nodes[1]
 	}
-	number, disk := off.Directory().Self, off.o.Disk.(*memory)
+	number, disk := off.Topology().Self, off.o.Disk.(*memory)
 	g.cut(off, true)
-	g.wait("down", func() bool { return g.leader().Directory().Member(number).State == directory.Down })
+	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == directory.Down })
 	g.wait("the end of its membership", func() bool { return g.leader().Forget(within(t), number) == nil })
 	g.cut(off, false)
 	g.wait("words about what to do", func() bool { return off.log.has("stop it, and start it again") })
@@ -300,7 +300,7 @@ func TestLogMissing(t *testing.T) {
 	}
 	g.add(n)
 	g.oneCluster(2)
-	if gone := len(lostShards(n.Directory())); gone > 0 {
+	if gone := len(lostShards(n.Topology())); gone > 0 {
 		t.Errorf("%d shards were lost", gone)
 	}
 	n.stop()
@@ -318,11 +318,11 @@ func TestRecoverAtStart(t *testing.T) {
 	t.Parallel()
 	g := durables(t, 4)
 	g.voters(3)
-	was := g.nodes[0].Directory()
+	was := g.nodes[0].Topology()
 	slices.SortFunc(g.nodes, func(a, b *node) int { // the one without a vote is the first
-		return slices.Index(was.Voters, a.Directory().Self) - slices.Index(was.Voters, b.Directory().Self)
+		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
 	})
-	ours := []directory.Number{g.nodes[0].Directory().Self, g.nodes[1].Directory().Self}
+	ours := []directory.Number{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
 	left := []*node{newNode(g.nodes[0].o), newNode(g.nodes[1].o)}
 	for _, n := range g.nodes {
 		n.stop()
@@ -348,7 +348,7 @@ func TestRecoverAtStart(t *testing.T) {
 	g.add(left[0])
 	g.add(left[1])
 	g.all("a lease", (*node).serves)
-	for i, p := range g.nodes[0].Directory().Assignments {
+	for i, p := range g.nodes[0].Topology().Assignments {
 		if kept := slices.Contains(ours, was.Assignments[i].Primary); kept == (p.LostAt != 0) {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
 		}
@@ -362,7 +362,7 @@ func TestRebuild(t *testing.T) {
 	o := g.durable(g.options())
 	o.Join, o.Expect = []string{gossip(o)}, 1
 	n := g.start(o)
-	was := n.Directory()
+	was := n.Topology()
 	n.stop()
 	g.nodes = nil
 	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
@@ -373,7 +373,7 @@ func TestRebuild(t *testing.T) {
 	go func() { started <- n.boot(within(t)) }()
 	g.wait("words about what to do", func() bool { return n.log.has("`troupe cluster recover` goes on with the data") })
 	w := n.log.waits.Load()
-	if m := w.Missing(); m.Shards != 0 || w.Directory().Assignments[11].Primary != 1 {
+	if m := w.Missing(); m.Shards != 0 || w.Topology().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
 	}
 	if err := w.Recover(within(t)); err != nil {
@@ -383,7 +383,7 @@ func TestRebuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.add(n)
-	now := n.Directory()
+	now := n.Topology()
 	if id, r := n.store.origin(); id != was.ClusterID || r.Times != 1 || now.ClusterID == was.ClusterID {
 		t.Errorf("cluster %s was %s, %d recoveries of %s", now.ClusterID, was.ClusterID, r.Times, id)
 	}
@@ -407,8 +407,8 @@ func TestNoRoom(t *testing.T) {
 	}
 	for _, m := range g.nodes {
 		m.mu.Lock()
-		for i, p := range m.Directory().Assignments {
-			if p.Primary == m.Directory().Self {
+		for i, p := range m.Topology().Assignments {
+			if p.Primary == m.Topology().Self {
 				m.loads = append(m.loads, catalog.ShardLoad{Shard: i, Keys: 1, Load: 15})
 			}
 		}

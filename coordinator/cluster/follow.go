@@ -14,9 +14,9 @@ import (
 type follower struct {
 	c        *Cluster
 	hooks    *Hooks
-	last     *directory.Directory // the last one that the hooks got
-	settings uint64               // their epoch
-	flushed  *uint64              // that of the last flush of scripts, nil: not looked yet
+	last     *directory.Topology // the last one that the hooks got
+	settings uint64              // their epoch
+	flushed  *uint64             // that of the last flush of scripts, nil: not looked yet
 	// suspected are the members that the hooks were last told to be silent, and silent the addresses that the transport
 	// must not use.
 	suspected map[directory.Number]bool
@@ -81,7 +81,7 @@ func (f *follower) run() {
 
 // look calls the hooks for what has changed.
 func (f *follower) look() {
-	d := f.c.store.directory()
+	d := f.c.store.topology()
 	if d == nil {
 		return
 	}
@@ -148,7 +148,7 @@ func (f *follower) flush() {
 // judge decides which members are suspected to be down. On the data path the word of gossip or the catalog is
 // enough. For control messages only gossip counts, as a member needs them to come back. A member that has left
 // and has no shards is not suspected: it still answers what it was asked, and gets nothing more.
-func (f *follower) judge(d *directory.Directory) {
+func (f *follower) judge(d *directory.Topology) {
 	silent, suspected := map[string]bool{}, map[directory.Number]bool{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self {
@@ -185,7 +185,7 @@ func (f *follower) judge(d *directory.Directory) {
 }
 
 // tell logs which members are down, and what was lost.
-func (f *follower) tell(d *directory.Directory) {
+func (f *follower) tell(d *directory.Topology) {
 	log := f.c.o.Logger
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -222,7 +222,7 @@ func (f *follower) tell(d *directory.Directory) {
 }
 
 // tellTaken logs the takeovers since the last directory.
-func (f *follower) logFailovers(d *directory.Directory) {
+func (f *follower) logFailovers(d *directory.Topology) {
 	name := func(n directory.Number) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
@@ -238,12 +238,12 @@ func (f *follower) logFailovers(d *directory.Directory) {
 }
 
 // tellMembers logs the changes of members since the last directory.
-func (f *follower) tellMembers(d *directory.Directory) {
+func (f *follower) tellMembers(d *directory.Topology) {
 	if f.last == nil {
 		return
 	}
 	log := f.c.o.Logger
-	same := func(d *directory.Directory, m *directory.Member) bool {
+	same := func(d *directory.Topology, m *directory.Member) bool {
 		o := d.Member(m.Number)
 		return o != nil && o.ID == m.ID
 	}
@@ -263,7 +263,7 @@ func (f *follower) tellMembers(d *directory.Directory) {
 	}
 }
 
-func owned(d *directory.Directory, n directory.Number) (shards int) {
+func owned(d *directory.Topology, n directory.Number) (shards int) {
 	for _, p := range d.Assignments {
 		if p.Primary == n {
 			shards++

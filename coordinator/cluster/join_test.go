@@ -16,7 +16,7 @@ func TestFoundAlone(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	n := g.found()
-	d := n.Directory()
+	d := n.Topology()
 	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 || d.Cluster != g.name {
 		t.Fatalf("%+v", d)
 	}
@@ -46,9 +46,9 @@ func (g *group) expecting(nodes, expect int) []Options {
 
 func (g *group) oneCluster(members int) {
 	g.t.Helper()
-	id := g.nodes[0].Directory().ClusterID
+	id := g.nodes[0].Topology().ClusterID
 	g.all(fmt.Sprint("one cluster of ", members), func(n *node) bool {
-		d := n.Directory()
+		d := n.Topology()
 		return d.ClusterID == id && len(d.Members) == members
 	})
 }
@@ -166,7 +166,7 @@ func TestOtherCluster(t *testing.T) {
 	if _, err := boot(within(t), t, o); err == nil || !strings.Contains(err.Error(), "of another cluster than that at --join") {
 		t.Errorf("a directory of another cluster than that to join: %v", err)
 	}
-	if len(g.nodes[0].Directory().Members) != 1 {
+	if len(g.nodes[0].Topology().Members) != 1 {
 		t.Error("two clusters have merged")
 	}
 	o.Name, o.Cluster = "m1", "renamed"
@@ -262,7 +262,7 @@ func TestDouble(t *testing.T) {
 			if err := second.boot(within(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" runs already, at 127.0.0.1:600") {
 				t.Fatalf("a second node of one name: %v", err)
 			}
-			if !n.serves() || n.Directory().Me().Incarnation != n.incarnation {
+			if !n.serves() || n.Topology().Me().Incarnation != n.incarnation {
 				t.Error("the first one has lost its place")
 			}
 		}
@@ -280,7 +280,7 @@ func TestDouble(t *testing.T) {
 	cancel()
 	<-ended
 	o.Dir = ""
-	if n := g.start(o); n.Directory().Self != 2 {
-		t.Errorf("it has not taken the place of the one before, but %d", n.Directory().Self)
+	if n := g.start(o); n.Topology().Self != 2 {
+		t.Errorf("it has not taken the place of the one before, but %d", n.Topology().Self)
 	}
 }

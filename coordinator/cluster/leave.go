@@ -101,7 +101,7 @@ func (c leaver) begin(ctx context.Context) error {
 
 // mustStay tells whether all members are leaving, and this is the first of them that have shards.
 func (c leaver) mustStay() bool {
-	d := c.store.directory()
+	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
 		return m.Takes() || m.State == directory.Leaving && m.Number < d.Self && owned(d, m.Number) > 0
 	})
@@ -125,7 +125,7 @@ func (c leaver) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 		if c.hasLease() {
 			led = time.Now()
 		}
-		if slices.ContainsFunc(c.store.directory().Assignments, func(p directory.Assignment) bool { return p.To != 0 }) || c.Owned() == 0 {
+		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.To != 0 }) || c.Owned() == 0 {
 			moved = time.Now()
 		}
 		switch {
@@ -143,7 +143,7 @@ func (c leaver) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 // With hope, those that are down count as staying, unless this node keeps its data: then only those count that answer.
 // If it keeps the data of all, so do those count that have shards.
 func (c leaver) nobodyStays(hope bool) bool {
-	d := c.store.directory()
+	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
 		switch {
 		case m.Number == d.Self || m.Witness || c.nodes.left(m.ID):

@@ -22,7 +22,7 @@ func (g *group) carry() {
 	for _, n := range nodes {
 		wait.Go(func() {
 			for {
-				d := n.Directory()
+				d := n.Topology()
 				for i, p := range d.Assignments {
 					if p.To != 0 && p.Primary == d.Self {
 						commitMove(within(g.t), n, d, i, nodes)
@@ -58,7 +58,7 @@ func TestLeave(t *testing.T) {
 	g.oneCluster(2)
 	g.voters(1)
 	for _, n := range g.up() {
-		for i, p := range n.Directory().Assignments {
+		for i, p := range n.Topology().Assignments {
 			if p.Primary == 1 || p.LostAt != 0 {
 				t.Errorf("shard %d: %+v", i, p)
 			}
@@ -121,14 +121,14 @@ func TestDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.all("an empty node", func(n *node) bool {
-		d := n.Directory()
+		d := n.Topology()
 		return owned(d, 1) == 0 && d.Member(1).State == directory.Leaving && !slices.Contains(d.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
 		t.Error("a node that is drained serves its clients no more")
 	}
 	g.nodes[0].stop()
-	g.all("the others only", func(n *node) bool { return len(n.Directory().Members) == 2 })
+	g.all("the others only", func(n *node) bool { return len(n.Topology().Members) == 2 })
 }
 
 // TestForget: a member that is down can be given up, one that is up cannot.
@@ -142,7 +142,7 @@ func TestForget(t *testing.T) {
 	}
 	was := g.nodes[0].id
 	g.nodes[0].stop()
-	g.wait("down", func() bool { return by.Directory().Member(1).State == directory.Down })
+	g.wait("down", func() bool { return by.Topology().Member(1).State == directory.Down })
 	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
 		err := by.Forget(within(t), 1)
 		if err != nil && !errors.Is(err, catalog.NobodyLeft) {
@@ -151,7 +151,7 @@ func TestForget(t *testing.T) {
 		return err == nil
 	})
 	g.all("new owners", func(n *node) bool {
-		d := n.Directory()
+		d := n.Topology()
 		return len(d.Members) == 2 && owned(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
 	g.all("a group without it", func(n *node) bool { return !n.store.group().Conf.Has(was.RaftID) })
@@ -170,11 +170,11 @@ func TestForgottenComesBack(t *testing.T) {
 	if g.leader() == cut {
 		cut = g.nodes[1]
 	}
-	number := cut.Directory().Self
+	number := cut.Topology().Self
 	g.cut(cut, true)
 	for _, n := range g.nodes {
 		if n != cut {
-			g.wait("down", func() bool { return n.Directory().Member(number).State == directory.Down })
+			g.wait("down", func() bool { return n.Topology().Member(number).State == directory.Down })
 		}
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })

@@ -31,11 +31,11 @@ func (m RecoveryPoints) Set(ctx context.Context, next catalog.RecoveryPoint) err
 }
 
 // Led implements marks.Cluster.
-func (m RecoveryPoints) Led() *directory.Directory {
+func (m RecoveryPoints) Led() *directory.Topology {
 	if !m.Of.store.group().IsLeader {
 		return nil
 	}
-	return m.Of.store.directory()
+	return m.Of.store.topology()
 }
 
 // Ask implements marks.Cluster.

@@ -69,7 +69,7 @@ func (m *memory) Handed(by directory.IncarnationID, epochs map[int]uint64) error
 func (m *memory) Truncate(uint64) error { return errors.ErrUnsupported }
 
 // follow notes which shards the node has, as their engines do.
-func (m *memory) follow(d *directory.Directory) {
+func (m *memory) follow(d *directory.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d.Self == 0 {
@@ -88,7 +88,7 @@ func (m *memory) follow(d *directory.Directory) {
 
 // commitMove has the catalog commit the move of a shard that a node sees in d, once the disk of the target has the data, if that has a disk. The
 // target may end before it hears of the commit. An error is left to the next try.
-func commitMove(ctx context.Context, by *node, d *directory.Directory, shard int, nodes []*node) {
+func commitMove(ctx context.Context, by *node, d *directory.Topology, shard int, nodes []*node) {
 	begun := d.Assignments[shard]
 	for _, n := range nodes {
 		if m, ok := n.o.Disk.(*memory); ok && n.o.Name == d.Member(begun.To).Name {

@@ -224,7 +224,7 @@ func (c *Cluster) heardRaft(from transport.From, payload []byte) {
 
 // known returns the members' addresses in the catalog, as gossip may have forgotten some.
 func (c *Cluster) known() (addrs []string) {
-	if d := c.store.directory(); d != nil {
+	if d := c.store.topology(); d != nil {
 		for i := range d.Members {
 			m := &d.Members[i]
 			if m.Number != d.Self {

@@ -109,7 +109,7 @@ func (f *Founding) initialSettings() []string {
 type Hooks struct {
 	// Follow gets a newer directory; it may miss some between. The leader and the voters in it may be out of
 	// date: see Cluster.Directory.
-	Follow func(*directory.Directory)
+	Follow func(*directory.Topology)
 	// Suspect gets whether a member is suspected to be down.
 	Suspect func(n directory.Number, suspected bool)
 	// Serve gets the time until which the node may serve its shards, by clock.Now.
@@ -138,7 +138,7 @@ type Hooks struct {
 // complete replaces nil by functions that do nothing.
 func (h *Hooks) complete() {
 	if h.Follow == nil {
-		h.Follow = func(*directory.Directory) {}
+		h.Follow = func(*directory.Topology) {}
 	}
 	if h.Suspect == nil {
 		h.Suspect = func(directory.Number, bool) {}

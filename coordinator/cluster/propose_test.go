@@ -51,7 +51,7 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 		}
 	}
 	leader := g.nodes[0]
-	if settings := (Waiting{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Directory().Members) != 2 {
-		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Directory().Members)
+	if settings := (Waiting{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Topology().Members) != 2 {
+		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Topology().Members)
 	}
 }

@@ -88,7 +88,7 @@ func (c *Cluster) Recover(ctx context.Context) error {
 
 // lostQuorum returns why there is nothing to recover, nil if there is.
 func (c *Cluster) lostQuorum() error {
-	if c.raft() == nil || c.Directory() == nil {
+	if c.raft() == nil || c.Topology() == nil {
 		return errNoCatalog
 	}
 	if c.hasLease() { // a node that does not vote may still name its last leader

@@ -12,7 +12,7 @@ import (
 // ownsAll tells whether the members that a node knows have all shards between them, and
 // are these.
 func ownsAll(n *node, members ...string) bool {
-	d := n.Directory()
+	d := n.Topology()
 	if len(d.Members) != len(members) {
 		return false
 	}
@@ -44,7 +44,7 @@ func TestRecover(t *testing.T) {
 	}
 	g.voters(5)
 	g.wait("shards on all nodes", func() bool {
-		for i, p := range g.nodes[0].Directory().Assignments {
+		for i, p := range g.nodes[0].Topology().Assignments {
 			if p.To != 0 { // nobody here has data to move
 				_ = g.nodes[0].EndMove(within(t), i, p.MoveID, true)
 			}
@@ -54,7 +54,7 @@ func TestRecover(t *testing.T) {
 	if err := g.nodes[3].Recover(within(t)); !errors.Is(err, errHasQuorum) {
 		t.Fatal("a cluster that is well was recovered:", err)
 	}
-	before := g.nodes[4].Directory()
+	before := g.nodes[4].Topology()
 	for _, n := range g.nodes[:3] {
 		n.stop()
 	}
@@ -69,8 +69,8 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.all("the cluster of two", func(n *node) bool { return ownsAll(n, "n4", "n5") && n.serves() })
-	after := left[1].Directory()
-	if after.ClusterID == before.ClusterID || after.ClusterID != left[0].Directory().ClusterID {
+	after := left[1].Topology()
+	if after.ClusterID == before.ClusterID || after.ClusterID != left[0].Topology().ClusterID {
 		t.Errorf("cluster %s is %s now", before.ClusterID, after.ClusterID)
 	}
 	for i, p := range before.Assignments { // what was there is there
@@ -89,7 +89,7 @@ func TestRecover(t *testing.T) {
 
 	g.start(g.nodes[0].o)
 	g.wait("one of the lost nodes", func() bool { return ownsAll(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves() })
-	if id := g.nodes[6].Directory().ClusterID; id != after.ClusterID {
+	if id := g.nodes[6].Topology().ClusterID; id != after.ClusterID {
 		t.Errorf("it is in cluster %s", id)
 	}
 }
@@ -100,7 +100,7 @@ func TestRecoverLearner(t *testing.T) {
 	t.Parallel()
 	g := of(t, 2)
 	g.all("both nodes", func(n *node) bool { return ownsAll(n, "n1", "n2") })
-	if d := g.nodes[1].Directory(); len(d.Voters) != 1 {
+	if d := g.nodes[1].Topology(); len(d.Voters) != 1 {
 		t.Fatalf("%d voters", len(d.Voters))
 	}
 	g.leader().stop()

@@ -32,7 +32,7 @@ func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 	if err != nil {
 		return err
 	}
-	for c.neededForQuorum() || c.store.directory().Epoch < r.Epoch { // what it has taken over until then is to be lent too
+	for c.neededForQuorum() || c.store.topology().Epoch < r.Epoch { // what it has taken over until then is to be lent too
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -46,7 +46,7 @@ func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 
 // Alone tells whether no other member that can have shards is up and stays so.
 func (c *Cluster) IsLastMember() bool {
-	return !slices.ContainsFunc(c.store.directory().Members, func(m directory.Member) bool {
+	return !slices.ContainsFunc(c.store.topology().Members, func(m directory.Member) bool {
 		return m.ID != c.id.ID && m.Takes() && c.nodes.alive(m.ID)
 	})
 }

@@ -48,14 +48,14 @@ func TestRestartWithDirectory(t *testing.T) {
 	if err := n.SetSettings(within(t), "maxmemory", "7"); err != nil {
 		t.Fatal(err)
 	}
-	was, before := n.id, n.Directory()
+	was, before := n.id, n.Topology()
 	for i := range 2 {
 		o := g.again(n, true)
 		if i == 1 { // nobody else can have let its last process serve
 			g.reboot(o)
 		}
 		n = g.start(o)
-		now := n.Directory()
+		now := n.Topology()
 		if n.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
 			t.Fatalf("%+v was %+v; epoch %d was %d", n.id, was, now.Epoch, before.Epoch)
 		}
@@ -83,7 +83,7 @@ func TestRestartOfAll(t *testing.T) {
 	for i, n := range g.nodes { // so that each waits for another one to take over, which is none any more
 		g.copyAt(n, g.nodes[(i+1)%3])
 	}
-	id := g.nodes[0].Directory().ClusterID
+	id := g.nodes[0].Topology().ClusterID
 	for _, n := range g.nodes {
 		n.stop()
 	}
@@ -99,7 +99,7 @@ func TestRestartOfAll(t *testing.T) {
 	g.oneCluster(3)
 	g.voters(3)
 	g.all("a lease", (*node).serves)
-	if now := g.nodes[0].Directory().ClusterID; now != id {
+	if now := g.nodes[0].Topology().ClusterID; now != id {
 		t.Errorf("cluster %s was %s", now, id)
 	}
 }
@@ -111,11 +111,11 @@ func TestComesBackWithoutDirectory(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	n := g.nodes[2]
-	was, number := n.id, n.Directory().Self
+	was, number := n.id, n.Topology().Self
 	o := g.again(n, true)
 	n = g.start(o)
-	if n.id.ID != was.ID || n.id.RaftID == was.RaftID || n.Directory().Self != number {
-		t.Errorf("%+v was %+v, number %d was %d", n.id, was, n.Directory().Self, number)
+	if n.id.ID != was.ID || n.id.RaftID == was.RaftID || n.Topology().Self != number {
+		t.Errorf("%+v was %+v, number %d was %d", n.id, was, n.Topology().Self, number)
 	}
 	g.oneCluster(3)
 	g.replaced(was, n.id)
@@ -207,10 +207,10 @@ func TestLostData(t *testing.T) {
 		g.wait("what is shared", func() bool { r := m.told(); return r.Keys[11] == 111 })
 	}
 	g.start(g.again(n, false))
-	primary := func(d *directory.Directory, lost bool) bool {
+	primary := func(d *directory.Topology, lost bool) bool {
 		return slices.IndexFunc(d.Assignments, func(p directory.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
 	}
-	g.all("the loss", func(m *node) bool { return primary(m.Directory(), true) })
+	g.all("the loss", func(m *node) bool { return primary(m.Topology(), true) })
 	for _, m := range g.up() {
 		g.wait("words about the loss", func() bool { return m.log.has("data was lost") && m.log.has("keys=1266") })
 	}
@@ -232,7 +232,7 @@ func TestLostDataOfAll(t *testing.T) {
 		return err == nil && strings.Contains(string(b), "77")
 	})
 	n = g.start(g.again(n, false))
-	if p := n.Directory().Assignments[2]; p.LostKeys != 77 || p.LostAt == 0 {
+	if p := n.Topology().Assignments[2]; p.LostKeys != 77 || p.LostAt == 0 {
 		t.Errorf("%+v", p)
 	}
 	n.stop()
@@ -254,7 +254,7 @@ func TestNobodyRemembers(t *testing.T) {
 	all := g.expecting(3, 3)
 	g.together(all...)
 	g.voters(3)
-	was := g.nodes[0].Directory().ClusterID
+	was := g.nodes[0].Topology().ClusterID
 	for _, n := range g.nodes[:2] {
 		n.stop()
 	}
@@ -278,7 +278,7 @@ func TestNobodyRemembers(t *testing.T) {
 		g.add(n)
 	}
 	g.oneCluster(3)
-	if now := g.nodes[0].Directory().ClusterID; now == was {
+	if now := g.nodes[0].Topology().ClusterID; now == was {
 		t.Error("it is the old cluster")
 	}
 }

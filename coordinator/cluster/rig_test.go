@@ -151,7 +151,7 @@ func (n *node) boot(ctx context.Context) (err error) {
 // watch are hooks that note what they are told.
 func (n *node) watch() Hooks {
 	return Hooks{
-		Follow: func(d *directory.Directory) {
+		Follow: func(d *directory.Topology) {
 			if disk, ok := n.o.Disk.(*memory); ok {
 				disk.follow(d)
 			}
@@ -292,7 +292,7 @@ func (g *group) wait(what string, ok func() bool) {
 		if time.Now().After(end) {
 			for _, n := range g.nodes {
 				if n.ctx.Err() == nil {
-					d := n.Directory()
+					d := n.Topology()
 					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v", n.o.Name, n.raft().Status(), d.Leader, d.Voters, d.Members)
 				}
 				g.t.Logf("%s\n%s", n.o.Name, n.log.text.String())
@@ -337,7 +337,7 @@ func (g *group) all(what string, ok func(n *node) bool) {
 func (g *group) voters(count int) {
 	g.t.Helper()
 	g.all(fmt.Sprint(count, " voters"), func(n *node) bool {
-		d := n.Directory()
+		d := n.Topology()
 		return d.Leader != 0 && len(d.Voters) == count
 	})
 }

@@ -160,7 +160,7 @@ func (s *store) change(f func(*catalog.State)) {
 
 // directory returns the state as a directory, nil before there is a cluster. The leader and the voters are the
 // present ones, which change without the catalog's epoch.
-func (s *store) directory() *directory.Directory {
+func (s *store) topology() *directory.Topology {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state.Shards() == 0 {
@@ -169,7 +169,7 @@ func (s *store) directory() *directory.Directory {
 	if s.slots == nil {
 		s.slots = directory.Even(s.state.Shards())
 	}
-	return s.state.Directory(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
+	return s.state.Topology(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
 }
 
 // member returns this node's entry in the catalog, if it has one.

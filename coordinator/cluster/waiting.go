@@ -13,13 +13,13 @@ type Waiting struct{ c *Cluster }
 
 // Directory returns the catalog as the node's last process knew it, nil: it knew none. If that is lost, it has what can be
 // told from the disk.
-func (w Waiting) Directory() *directory.Directory {
+func (w Waiting) Topology() *directory.Topology {
 	if !w.c.isOrphan() {
-		return w.c.Directory()
+		return w.c.Topology()
 	}
 	me := w.c.me().Member
 	me.Number = 1
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(w.c.id.Shards), ClusterID: w.c.id.Cluster, Cluster: w.c.o.Cluster, Self: me.Number,
 		Members: []directory.Member{me}, Assignments: make([]directory.Assignment, w.c.id.Shards),
 	}

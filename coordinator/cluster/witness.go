@@ -38,7 +38,7 @@ func (c *Cluster) witnessLoop(over func()) {
 // keepers tells whether a member that keeps keys is up, or will be back with them; if not, whether all have said that they end.
 func (c *Cluster) dataNodeStatus() (there, left bool) {
 	left = true
-	for _, m := range c.store.directory().Members {
+	for _, m := range c.store.topology().Members {
 		now, known := c.nodes.of(m.ID)
 		switch {
 		case m.Witness:
@@ -52,7 +52,7 @@ func (c *Cluster) dataNodeStatus() (there, left bool) {
 }
 
 // Witnessed tells whether there is a witness.
-func Witnessed(d *directory.Directory) bool {
+func Witnessed(d *directory.Topology) bool {
 	for i := range d.Members {
 		if d.Members[i].Witness {
 			return true

@@ -20,7 +20,7 @@ type Durable struct {
 const flushFor = 3 * maxAge
 
 // Flush makes all changes durable that were made before the call, on all nodes that have a disk.
-func Flush(ctx context.Context, c Cluster, d *directory.Directory) (Durable, error) {
+func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushFor)
 	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {

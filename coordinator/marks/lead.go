@@ -26,7 +26,7 @@ type Catalog interface {
 type Cluster interface {
 	Catalog
 	// Led returns the directory if this node leads the catalog, else nil.
-	Led() *directory.Directory
+	Led() *directory.Topology
 	// Ask calls Node.Answer at a member.
 	Ask(ctx context.Context, to *directory.Member, r Request) (Response, error)
 }
@@ -87,7 +87,7 @@ func (l *leader) giveUp(ctx context.Context) bool {
 }
 
 // mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
-func (l *leader) createPoint(ctx context.Context, d *directory.Directory) (wanted bool, err error) {
+func (l *leader) createPoint(ctx context.Context, d *directory.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
 		return false, errUnmarked

@@ -15,7 +15,7 @@ import (
 
 // world is a cluster whose nodes have logs, and disks that take no time.
 type world struct {
-	d     *directory.Directory
+	d     *directory.Topology
 	nodes []*Node
 	asked func(to int, r Request) // is called before a node hears a step
 
@@ -24,7 +24,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{d: &directory.Directory{}, asked: func(int, Request) {}}
+	w := &world{d: &directory.Topology{}, asked: func(int, Request) {}}
 	for i := range 3 {
 		w.d.Members = append(w.d.Members, directory.Member{IncarnationID: directory.IncarnationID(i + 1), Abilities: directory.Abilities{Disk: 1}})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
@@ -35,7 +35,7 @@ func newWorld() *world {
 func (w *world) RecoveryPointsEnabled() bool                                { return true }
 func (w *world) Ready(directory.IncarnationID, uint64) bool                 { return true }
 func (w *world) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) { return true, nil }
-func (w *world) Led() *directory.Directory                                  { return w.d }
+func (w *world) Led() *directory.Topology                                   { return w.d }
 
 func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Response, error) {
 	w.asked(int(to.IncarnationID-1), r)

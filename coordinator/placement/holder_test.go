@@ -36,7 +36,7 @@ func TestHeirsHaveHolders(t *testing.T) {
 }
 
 // changing is a cluster whose members add and drop copies as their shells do.
-type changing struct{ directory.Directory }
+type changing struct{ directory.Topology }
 
 // step makes a member add a partner, or drop one, and tells whether it has.
 func (c *changing) step(self, other directory.Number) bool {
@@ -47,7 +47,7 @@ func (c *changing) step(self, other directory.Number) bool {
 	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
 		me.InSync[free] = at
-	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && Dispensable(&c.Directory, replica, ready):
+	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && Dispensable(&c.Topology, replica, ready):
 		me.InSync[slices.Index(me.InSync[:], at)] = directory.Replica{}
 	default:
 		return false
@@ -78,7 +78,7 @@ func (c *changing) hasHolder(m *directory.Member) bool {
 func TestRingTakesMembersIn(t *testing.T) {
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		c := changing{directory.Directory{ReplicationFactor: 3 + int(seed%3)}}
+		c := changing{directory.Topology{ReplicationFactor: 3 + int(seed%3)}}
 		n := c.ReplicationFactor + 1 + random.IntN(4)
 		comes := directory.Number(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {

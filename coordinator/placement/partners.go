@@ -37,7 +37,7 @@ func Replicas(members []directory.Member, self directory.Number, count int) (rep
 //
 // With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
 // at once. So a partner stays until the ring has such a pair for all who rely on it.
-func Dispensable(d *directory.Directory, replica *directory.Member, ready bool) bool {
+func Dispensable(d *directory.Topology, replica *directory.Member, ready bool) bool {
 	me := d.Me()
 	switch {
 	case d.ReplicationFactor <= 1:
@@ -54,7 +54,7 @@ func Dispensable(d *directory.Directory, replica *directory.Member, ready bool) 
 }
 
 // inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
-func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
+func inTheWay(d *directory.Topology, m *directory.Member) directory.Number {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], directory.Replica{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
 		return 0
@@ -68,7 +68,7 @@ func inTheWay(d *directory.Directory, m *directory.Member) directory.Number {
 }
 
 // paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
-func paired(d *directory.Directory, m *directory.Member) bool {
+func paired(d *directory.Topology, m *directory.Member) bool {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	for _, n := range wanted {
 		heir := d.Member(n)

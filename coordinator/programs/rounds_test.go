@@ -20,9 +20,9 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		n.do(line)
 	}
-	away := *n.env.Where.Load() // the coordinator is on another node
+	away := *n.env.Topology.Load() // the coordinator is on another node
 	away.Self, away.Members = 2, append(away.Members, directory.Member{Number: 2, IncarnationID: 2})
-	n.env.Where = directory.NewStore(&away)
+	n.env.Topology = directory.NewStore(&away)
 	for i, line := range []string{
 		"MGET a b", "EXISTS a b", "TOUCH a b", "LCS a b", "LCS a b IDX", "SINTER s1 s2", "SINTER s1 s2 s3", "SINTERCARD 2 s1 s2", "SINTERCARD 2 s1 s2 LIMIT 1",
 		"SUNION s1 s2", "SDIFF s1 s2 s3", "ZUNION 2 z1 z2", "ZINTER 2 z1 z2", "ZINTERCARD 2 z1 z2", "ZDIFF 2 z1 z2 WITHSCORES", "PFCOUNT h1 h2", "DUMP a",

@@ -112,7 +112,7 @@ func (c *Coordinator) missed(l *link, why engine.ResponseKind) {
 // then the saga need not hold up its era any more.
 func (c *Coordinator) keepFor(away *link) {
 	if away.owed == 0 && away.waiting {
-		_, as := c.env.directory().Heir(away.incarnation)
+		_, as := c.env.topology().Heir(away.incarnation)
 		away.owed = cmp.Or(as, away.incarnation)
 		c.env.Eras.Owe(away.owed, c.era)
 	}
@@ -144,7 +144,7 @@ func (c *Coordinator) RetainOutcome() {
 
 // abortedAt is where a participant will never prepare the attempt.
 func (c *Coordinator) abortedAt(l *link) {
-	c.refused = c.refused || l.to != c.where.Self
+	c.refused = c.refused || l.to != c.topo.Self
 	if c.phase < committing {
 		c.settle(l, l.kind)
 		c.over = true
@@ -203,7 +203,7 @@ func (c *Coordinator) abort() {
 			l.waiting = false
 			c.waiting--
 		}
-		if l.reached && (!voting || l.to != c.where.Self) {
+		if l.reached && (!voting || l.to != c.topo.Self) {
 			c.sendEnd(i, engine.RequestAbort)
 		}
 	}
@@ -211,13 +211,13 @@ func (c *Coordinator) abort() {
 
 // voting tells whether a participant on another node may be prepared.
 func (c *Coordinator) voting() bool {
-	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool { return l.voted && l.reached && l.to != c.where.Self })
+	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool { return l.voted && l.reached && l.to != c.topo.Self })
 }
 
 // aborted is when all have answered who were told to abort.
 func (c *Coordinator) aborted() {
-	if i := c.links.unaborted(c.where.Self); i >= 0 {
-		if !c.voting() || !c.links.promised(c.env.directory()) {
+	if i := c.links.unaborted(c.topo.Self); i >= 0 {
+		if !c.voting() || !c.links.promised(c.env.topology()) {
 			c.sendEnd(i, engine.RequestAbort)
 			return
 		}
@@ -241,7 +241,7 @@ func (c *Coordinator) aborted() {
 		c.reply()
 		c.phase.to(ended)
 		c.run.blocked.Anew()
-	case c.moved && c.env.directory().Epoch == c.where.Epoch:
+	case c.moved && c.env.topology().Epoch == c.topo.Epoch:
 		c.phase.to(resting)
 	default:
 		c.misled = c.misled || c.run.misled

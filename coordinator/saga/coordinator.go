@@ -59,14 +59,14 @@ type Coordinator struct {
 	phase    phase
 	attempt  uint64
 	run      *run
-	where    *directory.Directory // by which the attempt finds its shards
-	links    links                // participants in the order in which they were met
-	waiting  int                  // links that have not answered
-	posted   bool                 // a posted function has not come back
-	answered bool                 // the client has its reply
-	misled   bool                 // a workspace has misled the program
-	failure  reply.Error          // why it is not to run again
-	leaver   Leaver               // nil: the program may take long
+	topo     *directory.Topology // by which the attempt finds its shards
+	links    links               // participants in the order in which they were met
+	waiting  int                 // links that have not answered
+	posted   bool                // a posted function has not come back
+	answered bool                // the client has its reply
+	misled   bool                // a workspace has misled the program
+	failure  reply.Error         // why it is not to run again
+	leaver   Leaver              // nil: the program may take long
 	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
 	largeInput bool
 
@@ -135,7 +135,7 @@ func (c *Coordinator) Start() {
 func (c *Coordinator) begin() {
 	c.phase.to(running)
 	c.noteFailedParticipants()
-	c.attempt, c.where = c.env.attempts.Add(1), c.env.directory()
+	c.attempt, c.topo = c.env.attempts.Add(1), c.env.topology()
 	c.links, c.found, c.round = c.links[:0], found{began: c.env.Pulse.now()}, round{at: c.at[:0]}
 	if plan := c.env.plan(c.call); plan != nil && c.handed == nil {
 		c.run = &c.planned
@@ -157,7 +157,7 @@ func (c *Coordinator) proceed() {
 			c.abort()
 		}
 		if c.phase == aborting && c.refused { // the participant here must not say yes to one that missed the no
-			if i := c.links.unaborted(c.where.Self); i >= 0 {
+			if i := c.links.unaborted(c.topo.Self); i >= 0 {
 				c.sendEnd(i, engine.RequestAbort)
 			}
 		}
@@ -246,7 +246,7 @@ func (c *Coordinator) writes() bool {
 // any. Those on this node come first: see coordinator/participant. If all are on this node
 // nobody need be asked, but what the program has left for the end is to be done.
 func (c *Coordinator) askToPrepare() bool {
-	if !c.links.remote(c.where.Self) && len(c.run.final) == 0 {
+	if !c.links.remote(c.topo.Self) && len(c.run.final) == 0 {
 		return false
 	}
 	c.steps, c.to = c.run.final, nil
@@ -257,7 +257,7 @@ func (c *Coordinator) askToPrepare() bool {
 		return true
 	}
 	now := c.env.Pulse.now()
-	if i := c.links.at(c.where.Self); i >= 0 && !c.links[i].voted {
+	if i := c.links.at(c.topo.Self); i >= 0 && !c.links[i].voted {
 		c.sendRun(i, true)
 		return true
 	}

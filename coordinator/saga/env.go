@@ -22,8 +22,8 @@ type Env struct {
 	Table *command.Table
 	Slots *directory.Slots
 	// Where is the newest directory: which member has a shard.
-	Where  *directory.Store
-	Shards []*shard.Handle
+	Topology *directory.Store
+	Shards   []*shard.Handle
 
 	Log     *changelog.Log // of changes, nil: the node has none
 	Scripts *script.Engine
@@ -93,11 +93,11 @@ type registry struct {
 // NewEnv returns an Env in which the table's commands have their programs.
 func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
-		Table:   table,
-		Where:   &directory.Store{},
-		Memory:  shard.NewMemory(),
-		Slices:  UsualSlices,
-		Scripts: script.New(script.Options{}), Running: &Running{},
+		Table:    table,
+		Topology: &directory.Store{},
+		Memory:   shard.NewMemory(),
+		Slices:   UsualSlices,
+		Scripts:  script.New(script.Options{}), Running: &Running{},
 		registry: registry{
 			programs:    make([]Program, table.Len()),
 			plans:       make([]*Plan, table.Len()),
@@ -135,7 +135,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 // Open sets the node's shards. Meanwhile others may use e.Where, and nothing else of e.
 func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
-	e.Where.Reset(directory.Single(slots))
+	e.Topology.Reset(directory.Single(slots))
 	e.Memory.Serve(shards)
 }
 
@@ -168,16 +168,16 @@ func (e *Env) NewID(now int64) engine.SagaID {
 }
 
 // directory returns the newest directory.
-func (e *Env) directory() *directory.Directory {
-	if e.Where == nil {
+func (e *Env) topology() *directory.Topology {
+	if e.Topology == nil {
 		return directory.Single(e.Slots) // in tests of a coordinator alone
 	}
-	return e.Where.Load()
+	return e.Topology.Load()
 }
 
 // Process returns the number of this process, 0 before the node is a member.
 func (e *Env) Incarnation() directory.IncarnationID {
-	if me := e.directory().Me(); me != nil {
+	if me := e.topology().Me(); me != nil {
 		return me.IncarnationID
 	}
 	return 0
@@ -203,10 +203,10 @@ func (e *Env) ShardOf(key []byte) int { return e.Slots.Shard(slot.Of(key)) }
 
 // strange tells whether the node of a step's shard does not know the step's command.
 func (e *Env) strange(steps []Step) bool {
-	if e.Where == nil {
+	if e.Topology == nil {
 		return false
 	}
-	d := e.Where.Load()
+	d := e.Topology.Load()
 	return d.Mixed && slices.ContainsFunc(steps, func(s Step) bool {
 		at := s.Shard
 		if s.Key > 0 && s.Each == nil {

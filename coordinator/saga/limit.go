@@ -86,7 +86,7 @@ func (c *Coordinator) noteFailedParticipants() {
 	if len(c.links) == 0 {
 		return
 	}
-	d := c.env.directory()
+	d := c.env.topology()
 	failed := func(l link) bool {
 		m := d.Member(l.to)
 		return l.sent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == directory.Down)

@@ -46,7 +46,7 @@ func (list links) from(p directory.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
 		return i
 	}
-	d := e.directory()
+	d := e.topology()
 	return slices.IndexFunc(list, func(l link) bool {
 		m, as := d.Heir(l.incarnation)
 		return m != nil && as == p
@@ -55,7 +55,7 @@ func (list links) from(p directory.IncarnationID, e *Env) int {
 
 // promised reports whether a participant on another node may have voted to commit, and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
-func (list links) promised(d *directory.Directory) bool {
+func (list links) promised(d *directory.Topology) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
 		m, _ := d.Heir(l.incarnation)
 		return l.voted && l.reached && m != nil && m.Number != d.Self

@@ -26,12 +26,12 @@ type stepPlace struct{ link, shard, reply int32 }
 
 // link returns the index of the participant that has a shard, a new one if there is none.
 func (c *Coordinator) link(shard int) int {
-	primary := c.where.Assignments[shard].Primary
+	primary := c.topo.Assignments[shard].Primary
 	if i := c.links.at(primary); i >= 0 {
 		return i
 	}
 	l := link{to: primary}
-	if m := c.where.Member(primary); m != nil {
+	if m := c.topo.Member(primary); m != nil {
 		l.incarnation = m.IncarnationID
 	}
 	c.links = append(c.links, l)
@@ -70,10 +70,10 @@ func (c *Coordinator) send(steps []Step, to *reply.Writer) {
 	vote := false
 	if c.run.plan != nil {
 		c.shares = reading(steps)
-		vote = !c.shares && c.links.remote(c.where.Self)
+		vote = !c.shares && c.links.remote(c.topo.Self)
 	}
 	c.replies, c.ends, c.errs = c.replies[:0], c.ends[:0], 0
-	self := c.links.at(c.where.Self)
+	self := c.links.at(c.topo.Self)
 	if self >= 0 && (first || c.concerns(self)) {
 		c.sendRun(self, vote)
 		vote = vote && !c.links[self].waiting
@@ -158,7 +158,7 @@ func (c *Coordinator) workOn(o *engine.SagaRequest, shard int) *engine.Work {
 		o.Work = append(o.Work, engine.Work{})
 	}
 	w := &o.Work[n]
-	*w = engine.Work{Shard: shard, Epoch: c.where.Assignments[shard].Epoch, Locks: w.Locks[:0], Steps: w.Steps[:0]}
+	*w = engine.Work{Shard: shard, Epoch: c.topo.Assignments[shard].Epoch, Locks: w.Locks[:0], Steps: w.Steps[:0]}
 	c.work[shard] = int32(n + 1)
 	return w
 }

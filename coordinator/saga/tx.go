@@ -91,7 +91,7 @@ type Call struct {
 	Batch *Batch
 	// Node, if not nil, restricts commands whose rows say OfNode to the shards that this node
 	// has in that directory.
-	Node *directory.Directory
+	Node *directory.Topology
 	// Selected is called with the database at the end of EXEC, if a SELECT in it has changed
 	// that.
 	Selected func(db int)

@@ -199,7 +199,7 @@ func saveUsers(srv *session.Server) reply.Error {
 	} else if err = replaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
-	node := cmp.Or(srv.Env.Where.Load().Me(), &directory.Member{}).Name
+	node := cmp.Or(srv.Env.Topology.Load().Me(), &directory.Member{}).Name
 	return plain(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 

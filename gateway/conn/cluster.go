@@ -156,7 +156,7 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errUnknownNode(r.Args[2]))
 		return
 	}
-	inSync := v.dir.InSync(m.Number)
+	inSync := v.topo.InSync(m.Number)
 	r.Out.Array(len(inSync))
 	for _, c := range inSync {
 		_, heard := v.linked(c)
@@ -182,7 +182,7 @@ func clusterForget(s *session.Session, r *session.LocalCall) {
 	switch m := v.byID(r.Args[2]); {
 	case m == nil:
 		r.Out.Error(errUnknownNode(r.Args[2]))
-	case m.Number == v.dir.Self:
+	case m.Number == v.topo.Self:
 		r.Out.Error(errForgetSelf)
 	default:
 		forgetNode(s, r, m, false)

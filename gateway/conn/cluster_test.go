@@ -27,7 +27,7 @@ type fakeCluster struct {
 	asked []string
 	fail  error
 	links []session.Link
-	where func() *directory.Directory
+	where func() *directory.Topology
 	keys  map[directory.Number]int64
 }
 
@@ -88,7 +88,7 @@ func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // that is asked for here, one that is up and one that is down.
 func clustered(t *testing.T) (*gateway.Gateway, *fakeCluster) {
 	g := node(t)
-	where := g.Server.Env.Where
+	where := g.Server.Env.Topology
 	d := *where.Load()
 	d.Epoch, d.ClusterID, d.Cluster, d.Self, d.Leader = 40, id(9), "test", 1, 2
 	d.Voters = []directory.Number{1, 2, 3}
@@ -156,16 +156,16 @@ func TestClusterOfThree(t *testing.T) {
 // the least that any node has.
 func TestCopies(t *testing.T) {
 	g, _ := clustered(t)
-	follow := func(change func(d *directory.Directory)) {
-		before := g.Server.Env.Where.Load()
+	follow := func(change func(d *directory.Topology)) {
+		before := g.Server.Env.Topology.Load()
 		d := *before
 		d.Epoch++
 		d.Members, d.Assignments = slices.Clone(d.Members), slices.Clone(d.Assignments)
 		change(&d)
-		g.Server.Env.Where.Advance(&d)
+		g.Server.Env.Topology.Advance(&d)
 		g.Server.Relocated(before, &d)
 	}
-	follow(func(d *directory.Directory) {
+	follow(func(d *directory.Topology) {
 		d.ReplicationFactor = 2
 		for i := range d.Members {
 			d.Members[i].IncarnationID = directory.IncarnationID(i + 1)
@@ -192,12 +192,12 @@ func TestCopies(t *testing.T) {
 	for g.Server.Stats.Blocked.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	follow(func(d *directory.Directory) { d.Assignments[3].Primary = 1 })
+	follow(func(d *directory.Topology) { d.Assignments[3].Primary = 1 })
 	if got := <-waiting; got != ":1" {
 		t.Errorf("WAIT: %s", got)
 	}
 	c.expect("SET "+key+" v", "+OK")
-	follow(func(d *directory.Directory) { d.Assignments[3].Bare = true })
+	follow(func(d *directory.Topology) { d.Assignments[3].Bare = true })
 	c.expect("WAIT 1 10", ":0")
 }
 

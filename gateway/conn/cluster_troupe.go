@@ -358,15 +358,15 @@ func keyCount(keys int64) string {
 func troupeMove(s *session.Session, r *session.LocalCall) {
 	v := viewOf(s)
 	shard, ok := num.ParseInt(r.Args[2])
-	if !ok || shard < 0 || shard >= int64(len(v.dir.Assignments)) {
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: their numbers are 0 to %d", len(v.dir.Assignments)-1)))
+	if !ok || shard < 0 || shard >= int64(len(v.topo.Assignments)) {
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: their numbers are 0 to %d", len(v.topo.Assignments)-1)))
 		return
 	}
 	m := v.named(r, 3)
 	if m == nil {
 		return
 	}
-	assigned := &v.dir.Assignments[shard]
+	assigned := &v.topo.Assignments[shard]
 	primary := v.member(assigned.Primary)
 	switch {
 	case assigned.Primary == m.Number && assigned.To == 0:
@@ -428,7 +428,7 @@ var troupeAloneRow = command.Row{
 func statusAlone(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
 	v := viewOf(s)
-	here := *v.dir
+	here := *v.topo
 	here.Members = v.members
 	st := session.StatusOf(&here)
 	steps := t.Steps(t.Shards())

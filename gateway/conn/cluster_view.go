@@ -16,7 +16,7 @@ import (
 
 // view is the directory as a client of this node is to see it.
 type view struct {
-	dir     *directory.Directory
+	topo    *directory.Topology
 	members []directory.Member
 	me      *directory.Member // this node, in members if it is one
 	links   []session.Link
@@ -25,13 +25,13 @@ type view struct {
 // viewOf fills in what a node on its own does not say of itself in its directory:
 // the client knows it by the address that it has come to.
 func viewOf(s *session.Session) view {
-	v := view{dir: s.Server.Env.Where.Load()}
-	v.members = slices.Clone(v.dir.Members)
+	v := view{topo: s.Server.Env.Topology.Load()}
+	v.members = slices.Clone(v.topo.Members)
 	if c := s.Server.Cluster; c != nil {
 		v.links = c.Links()
 	}
-	if v.me = v.member(v.dir.Self); v.me == nil {
-		v.me = &directory.Member{Number: v.dir.Self}
+	if v.me = v.member(v.topo.Self); v.me == nil {
+		v.me = &directory.Member{Number: v.topo.Self}
 	}
 	if v.me.ID == "" {
 		v.me.ID = s.Server.RunID
@@ -107,8 +107,8 @@ type span struct {
 
 // spans are all ranges, as long as can be, in the order of slots.
 func (v *view) spans() (list []span) {
-	for i, p := range v.dir.Assignments {
-		first, count := directory.Range(i, len(v.dir.Assignments))
+	for i, p := range v.topo.Assignments {
+		first, count := directory.Range(i, len(v.topo.Assignments))
 		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
 			list[n-1].last = first + count - 1
 			continue
@@ -121,7 +121,7 @@ func (v *view) spans() (list []span) {
 // epoch is what Redis calls the configuration epoch of a node: it grows when the
 // node is given a shard.
 func (v *view) epoch(n directory.Number) (newest uint64) {
-	for _, p := range v.dir.Assignments {
+	for _, p := range v.topo.Assignments {
 		if p.Primary == n {
 			newest = max(newest, p.Epoch)
 		}
@@ -146,7 +146,7 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := viewOf(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[directory.Number]bool{}
 	for _, sp := range v.spans() {
-		primary := v.dir.Member(sp.primary)
+		primary := v.topo.Member(sp.primary)
 		if primary == nil {
 			continue
 		}
@@ -176,12 +176,12 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 		"cluster_stats_messages_sent:0\r\n"+
 		"cluster_stats_messages_received:0\r\n"+
 		"total_cluster_links_buffer_limit_exceeded:0\r\n",
-		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.dir.Epoch, v.epoch(v.dir.Self)))
+		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch, v.epoch(v.topo.Self)))
 }
 
 // unreachable tells whether another member does not answer, whatever the catalog says.
 func unreachable(srv *session.Server, m *directory.Member) bool {
-	return srv.Streams != nil && m.Number != srv.Env.Where.Load().Self && srv.Streams.Suspected(m.Number)
+	return srv.Streams != nil && m.Number != srv.Env.Topology.Load().Self && srv.Streams.Suspected(m.Number)
 }
 
 // clusterNodes shows a shard that moves at the node that serves it: there is
@@ -194,7 +194,7 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 		m := &v.members[i]
 		flags, link := "master", "connected"
 		var heard int64
-		if m.Number == v.dir.Self {
+		if m.Number == v.topo.Self {
 			flags = "myself,master"
 		} else {
 			var up bool

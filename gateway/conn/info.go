@@ -188,7 +188,7 @@ func reportName(s *session.Session, totals bool) string {
 func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
 	s.FlushStats()
 	w := report{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: addTotals(a), out: make([]byte, 0, usualReport)}
-	d := s.Server.Env.Where.Load()
+	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
 		if d.Mine(i) && h.Mailbox.TryAcquireSpin() {
 			w.figures.AddEngine(h.Engine)
@@ -205,7 +205,7 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
 // lostShards returns the shards that nobody serves.
 func lostShards(srv *session.Server) map[int]bool {
 	lost := map[int]bool{}
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	for i := range d.Assignments {
 		primary := d.Assignments[i].Primary
 		if m := d.Member(primary); m == nil || m.State == directory.Down || primary != d.Self && srv.Streams.Suspected(primary) {
@@ -256,7 +256,7 @@ func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
 		}
 	}
 	t.Do(steps)
-	d := w.srv.Env.Where.Load()
+	d := w.srv.Env.Topology.Load()
 	for i := range steps {
 		w.all.Add(steps[i].Reply)
 		if d.Mine(steps[i].Shard) {

@@ -62,7 +62,7 @@ const shardTries = 16
 // figuresHere returns the sum of this node's shards, and the epoch of the directory that says which they are. ok is false if
 // one of them is busy, or the node may not serve.
 func figuresHere(srv *session.Server) (f admin.Figures, epoch uint64, ok bool) {
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
 	for i, h := range srv.Env.Shards {
 		if !d.Mine(i) {

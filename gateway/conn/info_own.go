@@ -12,7 +12,7 @@ import (
 // node, and shards that are busy for long are left out.
 func OwnInfo(srv *session.Server) map[string]string {
 	w := report{srv: srv, port: &srv.Ports.Slots, log: srv.Env.Log, out: make([]byte, 0, usualReport)}
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
 		if d.Mine(i) && acquire(h) {
 			w.own.AddEngine(h.Engine)

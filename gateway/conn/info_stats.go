@@ -113,7 +113,7 @@ func statsSection(w *report) {
 func kilo(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 
 func replicationSection(w *report) {
-	d := w.srv.Env.Where.Load()
+	d := w.srv.Env.Topology.Load()
 	inSync := d.InSync(d.Self)
 	last, committed := offsets(w.log)
 	servers, _ := w.srv.Downstreams.Status()

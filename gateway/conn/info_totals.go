@@ -89,7 +89,7 @@ func readTotals(word []byte) (t totals) {
 // totalsSection adds this node to what the others have answered. Keys are counted
 // where they are.
 func totalsSection(w *report) {
-	d, down := w.srv.Env.Where.Load(), 0
+	d, down := w.srv.Env.Topology.Load(), 0
 	for i := range d.Members {
 		if d.Members[i].State == directory.Down {
 			down++

@@ -128,7 +128,7 @@ func roleFields(w *report) {
 
 // replicas returns the members that have a copy of all that this node has.
 func inSyncReplicas(s *session.Session) []*directory.Member {
-	d := s.Server.Env.Where.Load()
+	d := s.Server.Env.Topology.Load()
 	return d.InSync(d.Self)
 }
 
@@ -173,7 +173,7 @@ func wait(s *session.Session, r *session.LocalCall) {
 	}
 	servers := s.Server.Downstreams.Acknowledged()
 	count := func() int64 {
-		d := s.Server.Env.Where.Load()
+		d := s.Server.Env.Topology.Load()
 		if s.Port.Cluster {
 			return int64(len(d.InSync(d.Self)) + servers())
 		}
@@ -219,7 +219,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Where.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
 		r.Out.Error(errNoAOF)
 		return
 	}

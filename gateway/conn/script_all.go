@@ -96,9 +96,9 @@ func flushAll(s *session.Session, r *session.LocalCall, epoch uint64) {
 		r.Out.OK()
 		return
 	}
-	where := s.Server.Env.Where
+	topo := s.Server.Env.Topology
 	flushed := func(a session.Answers) bool {
-		all := where.Load().Epoch >= epoch
+		all := topo.Load().Epoch >= epoch
 		a.Each(func(_ directory.Number, v reply.Value) { all = all && uint64(v.Int) >= epoch })
 		return all
 	}
@@ -114,7 +114,7 @@ func flushAll(s *session.Session, r *session.LocalCall, epoch uint64) {
 
 // scriptFlushHere replies with the epoch that the node had before.
 func scriptFlushHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Env.Where.Load().Epoch))
+	w.Int(int64(srv.Env.Topology.Load().Epoch))
 	srv.Env.Scripts.Flush()
 }
 

@@ -88,7 +88,7 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 
 func (v *view) writeMaster(s *session.Session, w *reply.Writer, name string) {
 	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch", fmt.Sprint(v.epoch(v.me.Number)),
-		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum", fmt.Sprint(len(v.dir.Voters)/2+1))
+		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum", fmt.Sprint(len(v.topo.Voters)/2+1))
 }
 
 func (v *view) writeSentinels(s *session.Session, w *reply.Writer) {

@@ -109,7 +109,7 @@ func figuresOf(args [][]byte) (w wantedFigures, ok bool) {
 // Figures returns what this node tells of itself, to TROUPE FIGURES with these words.
 func Figures(srv *session.Server, args [][]byte) *figures.Node {
 	w, _ := figuresOf(args)
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	n := &figures.Node{
 		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, Console: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), Limit: ownLimit(srv), Machine: process.SystemBytes(), Waiting: srv.Stats.Blocked.Load(), Shards: []figures.Shard{},
@@ -156,7 +156,7 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 
 // unreached returns figures.Ways.Unreached.
 func unreached(srv *session.Server) map[int]int64 {
-	d, all := srv.Env.Where.Load(), map[int]int64{}
+	d, all := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.Streams != nil {
 			if ms := srv.Streams.Unreached(m.Number); ms > 0 {
@@ -195,7 +195,7 @@ func memoryVitals(srv *session.Server) figures.MemoryVitals {
 		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
 		Container: srv.Memory.ContainerLimit, Resident: process.Look().resident,
 	}
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
 		if u := float64(h.Engine.Utilization.Load()) / 1000; d.Mine(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u

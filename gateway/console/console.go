@@ -297,7 +297,7 @@ type entry struct {
 // log sends what all nodes have said, and what has happened, the latest first.
 func (c *Console) log(w http.ResponseWriter, r *http.Request) {
 	list := []entry{}
-	d := c.cfg.Server.Env.Where.Load()
+	d := c.cfg.Server.Env.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
 		if m := d.Member(directory.Number(n.Number)); m != nil {

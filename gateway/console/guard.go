@@ -94,7 +94,7 @@ func (w *watcher) isPage(origin string) bool {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
-	for _, m := range w.srv.Env.Where.Load().Members {
+	for _, m := range w.srv.Env.Topology.Load().Members {
 		if m.ConsolePort == 0 || strconv.Itoa(m.ConsolePort) != u.Port() {
 			continue
 		}

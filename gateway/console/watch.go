@@ -63,14 +63,14 @@ func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
 	t := time.NewTicker(time.Second / glances)
 	defer t.Stop()
-	before, silent := w.srv.Env.Where.Load(), 0
+	before, silent := w.srv.Env.Topology.Load(), 0
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		d, watched, wasSilent := w.srv.Env.Where.Load(), w.count() > 0, silent
+		d, watched, wasSilent := w.srv.Env.Topology.Load(), w.count() > 0, silent
 		w.notice(before, d)
 		news := before.Epoch != d.Epoch
 		before = d
@@ -89,7 +89,7 @@ func (w *watcher) run(ctx context.Context) {
 }
 
 // notice tells the journal, the log and subscribers what has happened between two states of the catalog.
-func (w *watcher) notice(before, d *directory.Directory) {
+func (w *watcher) notice(before, d *directory.Topology) {
 	for _, e := range w.journal.Look(d, time.Now().UnixMilli()) {
 		if e.ForLoad() && d.Leader == d.Self {
 			w.cfg.Log.Warn(e.Say)
@@ -105,7 +105,7 @@ func (w *watcher) notice(before, d *directory.Directory) {
 
 // guard does what is due for alerts at a glance. The leader raises them, and so does a node that has lost touch with it.
 // Whoever has raised one tells of its end.
-func (w *watcher) guard(ctx context.Context, d *directory.Directory, glance int) {
+func (w *watcher) guard(ctx context.Context, d *directory.Topology, glance int) {
 	if glance == 0 {
 		w.probe()
 	}
@@ -133,7 +133,7 @@ func (w *watcher) probe() {
 func (w *watcher) cutOff() (nodes []directory.Number) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	d := w.srv.Env.Where.Load()
+	d := w.srv.Env.Topology.Load()
 	for n, t := range w.told {
 		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.Streams.Reachable(n) {
 			nodes = append(nodes, n)
@@ -183,7 +183,7 @@ func (w *watcher) take(f *figures.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &told{at: time.Now(), node: f}
-	if m := w.srv.Env.Where.Load().Member(directory.Number(f.Number)); m != nil && w.srv.Loading() == "" {
+	if m := w.srv.Env.Topology.Load().Member(directory.Number(f.Number)); m != nil && w.srv.Loading() == "" {
 		next.incarnation = m.IncarnationID
 	}
 	w.told[directory.Number(f.Number)] = next
@@ -209,7 +209,7 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 			return st
 		}
 	}
-	d := *w.srv.Env.Where.Load()
+	d := *w.srv.Env.Topology.Load()
 	if len(d.Members) == 0 { // a node on its own
 		d.Members = []directory.Member{{Number: d.Self, Name: "this node", Standing: directory.Standing{State: directory.Up}}}
 	}

@@ -93,7 +93,7 @@ func TestJudge(t *testing.T) {
 // TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
 func TestRest(t *testing.T) {
 	for _, state := range []directory.State{directory.Leaving, directory.Down} {
-		d := &directory.Directory{Slots: directory.Even(3), ReplicationFactor: 2, Voters: []directory.Number{1, 2, 3}}
+		d := &directory.Topology{Slots: directory.Even(3), ReplicationFactor: 2, Voters: []directory.Number{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
 			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
 			m.IncarnationID = directory.IncarnationID(i + 1)
@@ -149,8 +149,8 @@ func TestVitals(t *testing.T) {
 
 // TestJournal tells what has changed between two directories.
 func TestJournal(t *testing.T) {
-	at := func(epoch uint64, change func(*directory.Directory)) *directory.Directory {
-		d := &directory.Directory{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]directory.Assignment, 6)}
+	at := func(epoch uint64, change func(*directory.Topology)) *directory.Topology {
+		d := &directory.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]directory.Assignment, 6)}
 		for i, name := range []string{"a", "b"} {
 			d.Members = append(d.Members, directory.Member{Number: directory.Number(i + 1), Name: name, Incarnation: 1, Standing: directory.Standing{State: directory.Up}})
 		}
@@ -160,8 +160,8 @@ func TestJournal(t *testing.T) {
 		change(d)
 		return d
 	}
-	move := func(n int) func(*directory.Directory) {
-		return func(d *directory.Directory) {
+	move := func(n int) func(*directory.Topology) {
+		return func(d *directory.Topology) {
 			for i := range n {
 				d.Assignments[i].Primary, d.Assignments[i].Why = 2, uint8(placement.Even)
 			}
@@ -171,11 +171,11 @@ func TestJournal(t *testing.T) {
 	j.Look(at(1, move(0)), 0)
 	j.Look(at(2, move(1)), 1000)
 	j.Look(at(3, move(3)), 2000) // soon after: one event
-	j.Look(at(4, func(d *directory.Directory) {
+	j.Look(at(4, func(d *directory.Topology) {
 		move(3)(d)
 		d.Members[1].State = directory.Down
 	}), 3000)
-	j.Look(at(5, func(d *directory.Directory) {
+	j.Look(at(5, func(d *directory.Topology) {
 		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
 		d.Members[1].Incarnation = 0
 		for i := range 3 {

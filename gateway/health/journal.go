@@ -33,7 +33,7 @@ const (
 // goroutine.
 type Journal struct {
 	mu     sync.Mutex
-	before *directory.Directory
+	before *directory.Topology
 	events []Event // the latest last
 	news   []Event // of the Look under way
 }
@@ -47,7 +47,7 @@ type way struct {
 }
 
 // Look returns what has happened since it was called before. now is in Unix milliseconds.
-func (j *Journal) Look(d *directory.Directory, now int64) []Event {
+func (j *Journal) Look(d *directory.Topology, now int64) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.before
@@ -105,7 +105,7 @@ func restarted(before, now *directory.Member) bool {
 	return before.Incarnation != now.Incarnation && now.State != directory.Down
 }
 
-func tookOver(d, before *directory.Directory, t *directory.Failover) string {
+func tookOver(d, before *directory.Topology, t *directory.Failover) string {
 	say := fmt.Sprintf("%s took over %d shards of %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
 	if t.Silent > 0 {
 		say += fmt.Sprintf(", which had been silent for %.1f s", float64(t.Silent)/1000)
@@ -113,7 +113,7 @@ func tookOver(d, before *directory.Directory, t *directory.Failover) string {
 	return say
 }
 
-func nameIn(d, before *directory.Directory, n directory.Number) string {
+func nameIn(d, before *directory.Topology, n directory.Number) string {
 	if m := cmp.Or(d.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
@@ -121,7 +121,7 @@ func nameIn(d, before *directory.Directory, n directory.Number) string {
 }
 
 // moves notes shards that have moved from one living node to another.
-func (j *Journal) moves(before, d *directory.Directory, now int64) {
+func (j *Journal) moves(before, d *directory.Topology, now int64) {
 	var ways []way
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]

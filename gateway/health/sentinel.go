@@ -12,7 +12,7 @@ type Message struct{ Channel, Text string }
 
 // Sentinel returns what Redis Sentinel would publish between two states of the catalog, in its words. Each node is a
 // master under its own name.
-func Sentinel(before, d *directory.Directory) (all []Message) {
+func Sentinel(before, d *directory.Topology) (all []Message) {
 	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
 		return nil
 	}

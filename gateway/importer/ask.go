@@ -39,7 +39,7 @@ func (im *Importer) ask(what string) (Status, error) {
 		return Status{Phase: None}, nil
 	case m == nil:
 		return Status{}, errNoImport
-	case m.Node == im.Server.Env.Where.Load().Self:
+	case m.Node == im.Server.Env.Topology.Load().Self:
 		return im.answer(question{What: what})
 	default:
 		return im.askNode(im.ctx, m.Node, question{What: what})
@@ -107,7 +107,7 @@ func (im *Importer) present() (j *job, err error) {
 	ours := false
 	err = until(im.ctx, func() bool {
 		m := im.master()
-		j, ours = im.job.Load(), m != nil && m.Node == im.Server.Env.Where.Load().Self
+		j, ours = im.job.Load(), m != nil && m.Node == im.Server.Env.Topology.Load().Self
 		return !ours || j != nil && j.master.ID == m.ID
 	})
 	if !ours {

@@ -152,7 +152,7 @@ func (a *attempt) watch(l *link) error {
 
 // lastLoss returns a number that changes whenever a shard loses its data.
 func lastLoss(srv *session.Server) (sum int64) {
-	for _, a := range srv.Env.Where.Load().Assignments {
+	for _, a := range srv.Env.Topology.Load().Assignments {
 		sum += a.LostAt
 	}
 	return sum

@@ -116,7 +116,7 @@ func (im *Importer) obey() {
 		}
 		j.stop()
 	}
-	if m != nil && m.Node == im.Server.Env.Where.Load().Self {
+	if m != nil && m.Node == im.Server.Env.Topology.Load().Self {
 		j = newJob(im, m)
 		im.job.Store(j)
 		im.running.Go(j.run)
@@ -146,7 +146,7 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 // follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
 // client describes who asked for it.
 func (im *Importer) follow(u *url.URL, client string) error {
-	d := im.Server.Env.Where.Load()
+	d := im.Server.Env.Topology.Load()
 	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofSpec.Number) }) {
 		return saga.ErrOlder
 	}

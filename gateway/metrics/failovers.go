@@ -17,7 +17,7 @@ type failoverCounter struct {
 }
 
 // observe returns how many different failovers d and the topologies of all earlier calls have listed.
-func (c *failoverCounter) observe(d *directory.Directory) int {
+func (c *failoverCounter) observe(d *directory.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if d.Epoch < c.epoch {

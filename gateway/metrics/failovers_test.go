@@ -11,7 +11,7 @@ func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
 	var all []directory.Failover
 	for i := 1; i <= 20; i++ {
 		all = append(all, directory.Failover{Shards: i})
-		d := &directory.Directory{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
+		d := &directory.Topology{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
 		if first, again := counter.observe(d), counter.observe(d); first != i || again != i {
 			t.Fatalf("after %d failovers the counter is %d, and then %d", i, first, again)
 		}

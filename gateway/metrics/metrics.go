@@ -149,7 +149,7 @@ func labelled(s sink, name, value string) {
 
 // cluster tells of the whole, as far as the node knows without asking.
 func (c *collector) cluster(s sink) {
-	d := c.srv.Env.Where.Load()
+	d := c.srv.Env.Topology.Load()
 	states, slots, down := map[directory.State]int{}, 0, 0
 	for i := range d.Members {
 		states[d.Members[i].State]++
@@ -192,7 +192,7 @@ func (c *collector) cluster(s sink) {
 
 // shards tells of those that this node serves.
 func (c *collector) shards(s sink) {
-	d, moving := c.srv.Env.Where.Load(), 0.0
+	d, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
 		if d.Mine(i) {
 			if d.Assignments[i].To != 0 {

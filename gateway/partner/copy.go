@@ -83,7 +83,7 @@ func (c *localReplica) take(conn *netloop.Conn, in []byte) (used int, err error)
 	if c.over || c.frozen {
 		return 0, errClosed
 	}
-	anew, others := false, c.p.o.Where.Load().ReplicationFactor > 2
+	anew, others := false, c.p.o.Topology.Load().ReplicationFactor > 2
 	for b := range frames(in) {
 		used += lengthBytes + len(b)
 		records, end := standby.Records(b)
@@ -329,7 +329,7 @@ func (c *localReplica) hand(shards []int) (all map[int]replay.Shard, err error) 
 }
 
 // part frees the copies of shards that their owner has given away, once this node has taken those that it was to have.
-func (c *localReplica) part(d *directory.Directory) {
+func (c *localReplica) part(d *directory.Topology) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.busy { // this is not worth a pause of the link, as with would make

@@ -122,7 +122,7 @@ func (k keeper) check(c *localReplica, err error) {
 // run looks after the files until the node stops.
 func (k keeper) run() {
 	for synced := time.Now(); sleep(k.ctx, keepEvery); {
-		d := k.o.Where.Load()
+		d := k.o.Topology.Load()
 		k.saveLent(d)
 		for _, c := range k.counted(d) {
 			c.mu.Lock()
@@ -155,7 +155,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // counted returns the copies that the catalog counts.
-func (k keeper) counted(d *directory.Directory) (all []*localReplica) {
+func (k keeper) counted(d *directory.Topology) (all []*localReplica) {
 	for i := range d.Members {
 		if m, me := &d.Members[i], d.Me(); me != nil && m.HasInSyncReplica(me) {
 			if c := k.copyOf(m.IncarnationID); c != nil {
@@ -167,7 +167,7 @@ func (k keeper) counted(d *directory.Directory) (all []*localReplica) {
 }
 
 // saveLent saves the copies of processes that are to give shards back to this node. They wait until these are in the files.
-func (k keeper) saveLent(d *directory.Directory) {
+func (k keeper) saveLent(d *directory.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		lent := func(a directory.Assignment) bool {
@@ -189,7 +189,7 @@ func (k keeper) saveLent(d *directory.Directory) {
 func (k keeper) unsaved(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Where.Load().Layout()) { // else the older files have them
+	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Topology.Load().Layout()) { // else the older files have them
 		count = uint64(c.standby.UnsavedCount())
 	}
 	if f := c.disk.files; f != nil && count == 0 {
@@ -220,14 +220,14 @@ func (k keeper) settled(c *localReplica) uint64 {
 	c.mu.Lock()
 	handed := c.disk.handed
 	c.mu.Unlock()
-	if handed && !k.o.Disk.Secured(k.o.Where.Load().Layout()) {
+	if handed && !k.o.Disk.Secured(k.o.Topology.Load().Layout()) {
 		return 0
 	}
 	return epoch
 }
 
 // whole tells whether a copy has all shards of its owner.
-func whole(d *directory.Directory, c *localReplica) bool {
+func whole(d *directory.Topology, c *localReplica) bool {
 	return slices.Contains(d.InSync(c.of.Member), d.Me())
 }
 
@@ -240,7 +240,7 @@ func (k keeper) due(c *localReplica) bool {
 }
 
 // rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
-func (k keeper) rewrite(c *localReplica, d *directory.Directory) {
+func (k keeper) rewrite(c *localReplica, d *directory.Topology) {
 	if c.disk.files != nil && whole(d, c) && c.standby.UnsavedCount() == 0 {
 		c.disk.whole = d.Layout()
 	}
@@ -275,7 +275,7 @@ func (k keeper) piece(c *localReplica) bool {
 }
 
 // save writes the shards of a copy that its files lack, and then removes the files that are not needed any more.
-func (k keeper) save(c *localReplica, d *directory.Directory) {
+func (k keeper) save(c *localReplica, d *directory.Topology) {
 	var was stored
 	var rest time.Duration
 	more, seen := true, uint64(0)
@@ -285,7 +285,7 @@ func (k keeper) save(c *localReplica, d *directory.Directory) {
 		case more && c.position != seen:
 			seen, rest = c.position, saveRest*time.Since(began)
 		case !more && c.disk.files != nil:
-			if k.o.Disk.Secured(k.o.Where.Load().Layout()) { // else only the old files may have shards that were handed over to this node
+			if k.o.Disk.Secured(k.o.Topology.Load().Layout()) { // else only the old files may have shards that were handed over to this node
 				was, c.disk.needed = c.disk, 0
 			}
 			if whole(d, c) {
@@ -306,7 +306,7 @@ func (k keeper) sweep() {
 	trash := filepath.Join(k.o.Disk.Dir, "trash")
 	for _, of := range Stored(k.o.Disk.Dir) {
 		k.swap.Lock()
-		d := k.o.Where.Load()
+		d := k.o.Topology.Load()
 		m := d.Of(of)
 		awaited := m != nil && (m.StoredAt == d.Self || mutual(d, m.Number))
 		var err error
@@ -324,7 +324,7 @@ func (k keeper) sweep() {
 // on the disk whole.
 func (p *Partners) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all bool, err error) {
 	all = true
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	for _, c := range (keeper{p}).counted(d) {
 		c.mu.Lock()
 		for c.position < at.Of(c.of.IncarnationID).Position {

@@ -16,7 +16,7 @@ import (
 func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
-		layout, opened := o.p.o.Where.Load().Layout(), o.opened()
+		layout, opened := o.p.o.Topology.Load().Layout(), o.opened()
 		o.p.o.Log.Pass()
 		b, err := l.request(ctx, frameAsk)
 		if err != nil {
@@ -27,7 +27,7 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 			return h, err
 		}
 		missing, wait := o.missing(h)
-		if !opened || o.p.o.Where.Load().Layout() != layout {
+		if !opened || o.p.o.Topology.Load().Layout() != layout {
 			missing, wait = nil, true
 		}
 		if len(missing) == 0 && !wait {
@@ -53,14 +53,14 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 
 // opened tells whether all shards are open that the directory gives this node.
 func (o *remoteReplica) opened() bool {
-	d := o.p.o.Where.Load()
+	d := o.p.o.Topology.Load()
 	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.Mine(s.Index) && s.RemotePrimary() != 0 })
 }
 
 // missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
 // does not get all data by the log.
 func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
-	d := o.p.o.Where.Load()
+	d := o.p.o.Topology.Load()
 	for i, s := range o.p.o.Shards {
 		a := &d.Assignments[i]
 		s.Call(func(e *engine.Engine) {

@@ -41,7 +41,7 @@ type switchoverRequest struct {
 // Give hands shards of this node over to a member that has copies of them; 0: to any. Their clients wait for that moment only. lent:
 // this node rests, and is to have them back.
 func (p *Partners) Give(ctx context.Context, member directory.Number, shards []int, lent bool) error {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	p.mu.Lock()
 	var to *remoteReplica
 	for at, one := range p.theirs {
@@ -65,7 +65,7 @@ func (p *Partners) Give(ctx context.Context, member directory.Number, shards []i
 
 // Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
 func (p *Partners) FailoverPending() bool {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	return slices.ContainsFunc(keeper{p}.counted(d), func(c *localReplica) bool {
 		n := c.of.Member
 		return whole(d, c) && len(d.InSync(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
@@ -90,7 +90,7 @@ func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
-func lentBy(d *directory.Directory, preferred directory.Number) (lent []int) {
+func lentBy(d *directory.Topology, preferred directory.Number) (lent []int) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
 			lent = append(lent, i)
@@ -102,7 +102,7 @@ func lentBy(d *directory.Directory, preferred directory.Number) (lent []int) {
 // giveBack gives the partner the shards that it has lent to this node, once it has copies of them.
 func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 	for tried, began := 0, time.Now(); ; tried++ {
-		d := o.p.o.Where.Load()
+		d := o.p.o.Topology.Load()
 		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
 		if len(lent) == 0 || m == nil || m.IncarnationID != o.at.IncarnationID || m.State != directory.Up {
 			return nil
@@ -113,7 +113,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 		if _, err := o.fullSync(ctx, l); err != nil {
 			return err
 		}
-		if err := saved(ctx, o, l, func() bool { return len(lentBy(o.p.o.Where.Load(), o.at.Member)) > 0 }); err != nil {
+		if err := saved(ctx, o, l, func() bool { return len(lentBy(o.p.o.Topology.Load(), o.at.Member)) > 0 }); err != nil {
 			return err
 		}
 		if err := o.handOver(ctx, l, lent, false); l.why() != nil || ctx.Err() != nil {
@@ -130,7 +130,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 	began := time.Now()
 	shards, kept := make([]*shard.Handle, len(list)), make([]directory.Kept, len(list))
 	for i, n := range list {
-		shards[i], kept[i] = o.p.o.Shards[n], directory.Kept{Shard: n, Epoch: o.p.o.Where.Load().Assignments[n].Epoch}
+		shards[i], kept[i] = o.p.o.Shards[n], directory.Kept{Shard: n, Epoch: o.p.o.Topology.Load().Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealFor, shards)
 	if err == nil {
@@ -147,7 +147,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 		}
 		return err
 	}
-	for o.p.ctx.Err() == nil && slices.ContainsFunc(kept, func(k directory.Kept) bool { return o.p.o.Where.Load().Assignments[k.Shard].Epoch == k.Epoch }) {
+	for o.p.ctx.Err() == nil && slices.ContainsFunc(kept, func(k directory.Kept) bool { return o.p.o.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch }) {
 		time.Sleep(time.Millisecond)
 	}
 	o.p.o.Logger.Info("a partner has taken shards over, without copying", "partner", o.member.Name, "shards", len(list), "took", time.Since(began))
@@ -157,7 +157,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 // followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
 // handed over to it, and must not be replaced or freed.
 func followed(ctx context.Context, o *remoteReplica, l *link) error {
-	for d := o.p.o.Where.Load(); ; sleep(ctx, lookAgain) {
+	for d := o.p.o.Topology.Load(); ; sleep(ctx, lookAgain) {
 		if epoch, err := l.requestUint64(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
 			return err
 		}
@@ -221,7 +221,7 @@ const exchangeFor = 2 * time.Second
 // Exchange makes a member the owner of a shard of which it has a copy, and this node one of those that have copies of the member's
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
 func (p *Partners) Exchange(ctx context.Context, shard int, to directory.Number) bool {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}

@@ -30,7 +30,7 @@ type promoter struct{ *Partners }
 func (p *Partners) Take(of directory.IncarnationID) (all *replay.State, err error) {
 	p.swap.Lock()
 	defer p.swap.Unlock()
-	d, h := p.o.Where.Load(), promoter{p}
+	d, h := p.o.Topology.Load(), promoter{p}
 	c := h.replicaOf(of)
 	if c == nil || !c.Freeze() {
 		return h.load(d, of)
@@ -39,7 +39,7 @@ func (p *Partners) Take(of directory.IncarnationID) (all *replay.State, err erro
 }
 
 // load is Take for a copy that an earlier process of this node has left on the disk.
-func (h promoter) load(d *directory.Directory, of directory.IncarnationID) (*replay.State, error) {
+func (h promoter) load(d *directory.Topology, of directory.IncarnationID) (*replay.State, error) {
 	epochs := takeover.Shards(d, of, 0)
 	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of })
 	if len(epochs) == 0 || at < 0 || !slices.Contains(Stored(h.o.Disk.Dir), of) {

@@ -21,7 +21,7 @@ type parted struct {
 
 // Keep takes the data of a shard that this node has handed over, whose last epoch here was this one.
 func (p *Partners) Keep(shard int, epoch uint64, ks *keyspace.Keyspace) {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a := d.Assignments[shard]; p.parted == nil || !mutual(d, a.Primary) && a.PreferredPrimary != d.Self {
@@ -62,7 +62,7 @@ func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
 // passedOn is former for a shard that one other node has handed over to another, where this one has copies of both. wait tells
 // that it may be there soon.
 func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	if d.ReplicationFactor <= 2 || d.Me() == nil {
 		return nil, false
 	}
@@ -89,6 +89,6 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 }
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.
-func mutual(d *directory.Directory, with directory.Number) bool {
+func mutual(d *directory.Topology, with directory.Number) bool {
 	return slices.Contains(placement.Replicas(d.Members, with, d.ReplicationFactor-1), d.Self)
 }

@@ -111,7 +111,7 @@ func (o *remoteReplica) tick() {
 		o.p.o.Logger.Warn("a partner is a member, and does not answer this node: the next one gets a copy meanwhile, if there is one", "partner", o.member.Name)
 	}
 	if o.astray() != was {
-		o.p.done.Go(func() { o.p.choose(o.p.o.Where.Load()) })
+		o.p.done.Go(func() { o.p.choose(o.p.o.Topology.Load()) })
 	}
 }
 
@@ -169,7 +169,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	if err := followed(ctx, o, l); err != nil {
 		return err
 	}
-	d := o.p.o.Where.Load()
+	d := o.p.o.Topology.Load()
 	o.p.mu.Lock()
 	was, back := o.p.restarting[o.at.Member]
 	o.p.mu.Unlock()
@@ -201,7 +201,7 @@ func (o *remoteReplica) keep(ctx context.Context, l *link) (added bool, err erro
 		o.state.Store(inSync)
 		o.cramped = false
 		o.p.o.Logger.Info("a partner has a copy of this node's shards", "partner", o.member.Name, "took", time.Since(began).Round(time.Millisecond))
-		o.p.choose(o.p.o.Where.Load()) // others may not be needed any more
+		o.p.choose(o.p.o.Topology.Load()) // others may not be needed any more
 		err = o.follow(ctx, l)
 	}
 	o.state.Store(stateSyncing)
@@ -256,7 +256,7 @@ func (o *remoteReplica) join(ctx context.Context, l *link) (added bool, err erro
 
 // kept returns the shards of this node that the partner has.
 func (o *remoteReplica) kept(h has) (all []directory.Kept) {
-	d := o.p.o.Where.Load()
+	d := o.p.o.Topology.Load()
 	for _, n := range slices.Sorted(maps.Keys(h.epochs)) {
 		if n < len(d.Assignments) && d.Mine(n) {
 			all = append(all, directory.Kept{Shard: n, Epoch: h.epochs[n]})
@@ -297,7 +297,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 			if grown.outgrown(o) {
 				return errFull
 			}
-			if d := o.p.o.Where.Load(); d.Mine(d.Shard(uint16(slot))) {
+			if d := o.p.o.Topology.Load(); d.Mine(d.Shard(uint16(slot))) {
 				standby.Compare(o.p.o.Shards[d.Shard(uint16(slot))], slot, o.p.o.Log, l)
 			}
 			slot = (slot + 1) % directory.SlotCount
@@ -319,7 +319,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 // cover gives the partner the shards that this node has taken over since, and tells the catalog once all partners have
 // them.
 func (o *remoteReplica) cover(ctx context.Context, l *link) error {
-	d := o.p.o.Where.Load()
+	d := o.p.o.Topology.Load()
 	bare := func(a directory.Assignment) bool {
 		return a.Primary == d.Self && a.Bare && (a.PreferredPrimary == 0 || d.ReplicationFactor > 2)
 	}

@@ -95,7 +95,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
-	d := &directory.Directory{
+	d := &directory.Topology{
 		Slots: directory.Even(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
 		Members: []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}, Assignments: make([]directory.Assignment, shards),
 	}
@@ -108,7 +108,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		t.Fatal(err)
 	}
 	o := Options{
-		Catalog: p, Log: log, Where: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
+		Catalog: p, Log: log, Topology: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(directory.Number) bool { return true },
 		Memory:    Memory{Room: func(directory.Number) bool { return true }, Spare: func() int64 { return math.MaxInt64 }},
 		Alone:     func() bool { return false }, Logger: slog.New(slog.DiscardHandler),

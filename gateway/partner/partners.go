@@ -33,10 +33,10 @@ type Catalog interface {
 
 // Options make Partners.
 type Options struct {
-	Catalog Catalog
-	Log     *changelog.Log
-	Where   *directory.Store
-	Shards  []*shard.Handle
+	Catalog  Catalog
+	Log      *changelog.Log
+	Topology *directory.Store
+	Shards   []*shard.Handle
 	// Wake makes all append to Log who have something to say there.
 	Wake func(context.Context) error
 	// Dial opens a link to a member.
@@ -80,7 +80,7 @@ type Partners struct {
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
 	restarting map[directory.Number]directory.IncarnationID
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
-	followed *directory.Directory
+	followed *directory.Topology
 }
 
 // tally counts how copies came to what they have.
@@ -143,7 +143,7 @@ func (p *Partners) Stop() {
 
 // Follow gives the log to those who are to have it by a directory, and frees copies that are not needed. Calls must not
 // overlap.
-func (p *Partners) Follow(d *directory.Directory) {
+func (p *Partners) Follow(d *directory.Topology) {
 	p.choose(d)
 	p.tidy(d)
 }
@@ -161,7 +161,7 @@ func (p *Partners) CloseLinks() {
 }
 
 // choose begins to give the log to new partners. Those who are not to have it any more keep it until the others have all.
-func (p *Partners) choose(d *directory.Directory) {
+func (p *Partners) choose(d *directory.Topology) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ctx.Err() != nil {
@@ -195,7 +195,7 @@ func (p *Partners) choose(d *directory.Directory) {
 }
 
 // wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
-func wantedBy(d *directory.Directory, theirs map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
+func wantedBy(d *directory.Topology, theirs map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
 	wanted := map[directory.Replica]bool{}
 	if d.Me() == nil {
 		return wanted
@@ -225,7 +225,7 @@ func (p *Partners) ended(one *remoteReplica) {
 	delete(p.theirs, one.at)
 	p.mu.Unlock()
 	if p.ctx.Err() == nil {
-		p.choose(p.o.Where.Load())
+		p.choose(p.o.Topology.Load())
 	}
 }
 
@@ -236,7 +236,7 @@ const keptFor = 10 * time.Second
 const recalledFor = time.Minute
 
 // tidy frees what is not needed by a new directory.
-func (p *Partners) tidy(d *directory.Directory) {
+func (p *Partners) tidy(d *directory.Topology) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.followed = d; d.Me() == nil {
@@ -269,7 +269,7 @@ func (p *Partners) Expire() {
 }
 
 // prune frees copies of processes that nobody will take over from, and shards that nobody goes on with. The caller holds p.mu.
-func (p *Partners) prune(d *directory.Directory) {
+func (p *Partners) prune(d *directory.Topology) {
 	me := d.Me()
 	for n, was := range p.parted {
 		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.PreferredPrimary != d.Self || a.Epoch > was.epoch+1 {
@@ -307,7 +307,7 @@ func (p *Partners) Tick() (backlogBytes int64) {
 			needed = min(needed, had)
 		}
 	}
-	if len(p.restarting) == 0 && len(lentBy(p.o.Where.Load(), 0)) == 0 {
+	if len(p.restarting) == 0 && len(lentBy(p.o.Topology.Load(), 0)) == 0 {
 		p.backlog.trim(needed)
 	}
 	return backlogBytes + p.backlog.size()
@@ -376,7 +376,7 @@ func (p *Partners) Hand(process directory.IncarnationID, shards []int) (map[int]
 
 // Peek is that of session.Copying.
 func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
-	d := p.o.Where.Load()
+	d := p.o.Topology.Load()
 	a, me := &d.Assignments[shard], d.Me()
 	primary := d.Member(a.Primary)
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {

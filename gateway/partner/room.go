@@ -34,7 +34,7 @@ type Memory struct {
 // Otherwise it is in transit: it is only kept until its successor is in sync or its shards have been promoted, and
 // evicting keys for it would be a permanent loss for a temporary need.
 func (c *localReplica) accounts() replay.Accounts {
-	node, d := c.p.o.Memory.Node, c.p.o.Where.Load()
+	node, d := c.p.o.Memory.Node, c.p.o.Topology.Load()
 	if node == nil {
 		return replay.Accounts{}
 	}

@@ -17,13 +17,13 @@ func recipientName(m *directory.Member) string { return fmt.Sprintf("%s/%d", m.I
 
 // isRecipient reports whether a peer has meant this process. A node that is not a member yet cannot tell, and says no.
 func (n *Net) isRecipient(name string) bool {
-	me := n.env.Where.Load().Me()
+	me := n.env.Topology.Load().Me()
 	return me != nil && name == recipientName(me)
 }
 
 // inCluster reports whether this node has learned that it is a member.
 func (n *Net) inCluster() bool {
-	d := n.env.Where.Load()
+	d := n.env.Topology.Load()
 	return d.ClusterID != "" && d.Me() != nil
 }
 

@@ -98,7 +98,7 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	// Shard 2 is this node's, but under an epoch that it does not know yet.
-	later := changed(d, func(d *directory.Directory) { d.Assignments[2].Epoch = 9 })
+	later := changed(d, func(d *directory.Topology) { d.Assignments[2].Epoch = 9 })
 	r := admitted(t, n, d, 2, 1)
 	counted := func(turn uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(turn)) }
 	r.command(1, 0, counted(0))
@@ -236,7 +236,7 @@ func (p *puppet) stream() *raw {
 }
 
 // withPuppet starts a node whose peer, number 2, is a puppet, to which it has a stream.
-func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *directory.Directory) {
+func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *directory.Topology) {
 	t.Helper()
 	n, p, d := start(t, o), newPuppet(t), plan(2)
 	d.Members[1].StreamPort = p.l.Addr().(*net.TCPAddr).Port

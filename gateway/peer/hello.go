@@ -91,7 +91,7 @@ var errEarly = errors.New("this node is in no cluster yet")
 
 // admit tells why the node of h gets no stream here.
 func (n *Net) admit(h *hello) error {
-	d := n.env.Where.Load()
+	d := n.env.Topology.Load()
 	me := d.Me()
 	if d.ClusterID == "" || me == nil {
 		return errEarly

@@ -241,7 +241,7 @@ func TestRefusalsAreLoggedSeldom(t *testing.T) {
 func TestFormerProcessIsNotObeyed(t *testing.T) {
 	n, _, _, d := withPuppet(t, options{})
 	r := admitted(t, n, d, 2, 1)
-	n.follow(changed(d, func(d *directory.Directory) { d.Members[1].Incarnation++ }), 1)
+	n.follow(changed(d, func(d *directory.Topology) { d.Members[1].Incarnation++ }), 1)
 	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
 	r.closed()
 	if got := n.local(key(0, 1)); got != "$-1" {

@@ -14,7 +14,7 @@ import (
 )
 
 // hostile sends a stream's bytes to a node and waits until it has ended.
-func hostile(t *testing.T, n *node, d *directory.Directory, in []byte) {
+func hostile(t *testing.T, n *node, d *directory.Topology, in []byte) {
 	t.Helper()
 	r := admitted(t, n, d, 2, 1)
 	_, _ = r.Write(in) // the node may have had enough

@@ -29,7 +29,7 @@ func (s *serving) giveAway(h *hello) error {
 		s.conn.W.Buf = welcome(s.conn.W.Buf, errNoLog)
 		return errNoLog
 	}
-	from := *s.net.env.Where.Load().ByID(h.id)
+	from := *s.net.env.Topology.Load().ByID(h.id)
 	c, err := s.conn.Detach()
 	if err == nil {
 		c, err = s.net.plain(c)

@@ -178,7 +178,7 @@ func (n *Net) broken(s *stream) {
 
 // Update dials peers that are new in the directory or have a new process, and drops those that have left or are
 // down. It must be called after each change of the directory.
-func (n *Net) Update(d *directory.Directory) {
+func (n *Net) Update(d *directory.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for number, was := range n.dialled {
@@ -330,7 +330,7 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 	if err := n.Secret.Connect(handshake, c, auth.Peer, recipientName(m)); err != nil {
 		return nil, err
 	}
-	d := n.env.Where.Load()
+	d := n.env.Topology.Load()
 	me := d.Me()
 	if me == nil {
 		c.Close()

@@ -15,10 +15,10 @@ import (
 )
 
 // replace starts another process of the member number in nodes.
-func replace(t *testing.T, nodes []*node, d *directory.Directory, number directory.Number, o options) *directory.Directory {
+func replace(t *testing.T, nodes []*node, d *directory.Topology, number directory.Number, o options) *directory.Topology {
 	t.Helper()
 	n := start(t, o)
-	next := changed(d, func(d *directory.Directory) {
+	next := changed(d, func(d *directory.Topology) {
 		m := d.Member(number)
 		m.Incarnation, m.StreamPort = m.Incarnation+1000, n.addr.Port
 		for i := range d.Assignments {
@@ -84,21 +84,21 @@ func TestUpdate(t *testing.T) {
 		nodes, d := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		for range 20 {
-			d = changed(d, func(d *directory.Directory) { d.Members[1].State = directory.Down })
+			d = changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Down })
 			n.follow(d, 1)
-			up := changed(d, func(d *directory.Directory) { d.Members[1].State = directory.Up })
+			up := changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Up })
 			n.follow(up, 1) // perhaps before the old stream has ended
-			d = changed(up, func(d *directory.Directory) { d.Members[1].State = directory.Down })
+			d = changed(up, func(d *directory.Topology) { d.Members[1].State = directory.Down })
 			n.follow(d, 1)
 			await(t, "no stream", func() bool { return !n.net.Reachable(2) })
 		}
-		d = changed(d, func(d *directory.Directory) { d.Members[1].State = directory.Up })
+		d = changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Up })
 		n.follow(d, 1)
 		n.joined(d)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Error(o)
 		}
-		d = changed(d, func(d *directory.Directory) {
+		d = changed(d, func(d *directory.Topology) {
 			d.Members = d.Members[:1]
 			for i := range d.Assignments {
 				d.Assignments[i].Primary = 1
@@ -359,7 +359,7 @@ func TestStopLeavesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer l.Close()
-				n.follow(changed(d, func(d *directory.Directory) {
+				n.follow(changed(d, func(d *directory.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := d.Members[1]
 						m.Number, m.ID, m.StreamPort = directory.Number(3+i), fmt.Sprint(i), port

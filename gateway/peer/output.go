@@ -8,7 +8,7 @@ import (
 
 // renew makes room for the next frames, once all were sent.
 func (s *stream) renew() {
-	if s.sent = 0; !s.torn && s.net.env.Where.Load().ReplicationFactor > 1 {
+	if s.sent = 0; !s.torn && s.net.env.Topology.Load().ReplicationFactor > 1 {
 		s.out = s.flown.keep(s.out, &s.asked)
 	}
 	if s.out, s.torn = s.out[:0], false; cap(s.out) > keptOut {

@@ -53,8 +53,8 @@ func await(t testing.TB, what string, ok func() bool) {
 }
 
 // plan returns a directory of n members that own the shards in turn.
-func plan(n int) *directory.Directory {
-	d := &directory.Directory{
+func plan(n int) *directory.Topology {
+	d := &directory.Topology{
 		Slots: slots, Epoch: 2, ClusterID: clusterID, Cluster: "test", Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
@@ -70,7 +70,7 @@ func plan(n int) *directory.Directory {
 }
 
 // changed returns a newer copy of d after change.
-func changed(d *directory.Directory, change func(d *directory.Directory)) *directory.Directory {
+func changed(d *directory.Topology, change func(d *directory.Topology)) *directory.Topology {
 	next := *d
 	next.Epoch++
 	next.Members = append([]directory.Member(nil), d.Members...)
@@ -224,7 +224,7 @@ func (n *node) join() {
 }
 
 // follow makes the node follow d as the member self, and waits for its shards.
-func (n *node) follow(d *directory.Directory, self directory.Number) {
+func (n *node) follow(d *directory.Topology, self directory.Number) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
@@ -255,7 +255,7 @@ func (n *node) on(f func()) {
 }
 
 // cluster starts nodes that know each other, and waits for their streams.
-func cluster(t testing.TB, count int, o options) ([]*node, *directory.Directory) {
+func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) {
 	t.Helper()
 	d := plan(count)
 	var nodes []*node
@@ -273,9 +273,9 @@ func cluster(t testing.TB, count int, o options) ([]*node, *directory.Directory)
 	return nodes, d
 }
 
-func (n *node) joined(d *directory.Directory) {
+func (n *node) joined(d *directory.Topology) {
 	n.t.Helper()
-	self, loops := n.node.Env.Where.Load().Self, max(len(n.driver.Workers()), 1)
+	self, loops := n.node.Env.Topology.Load().Self, max(len(n.driver.Workers()), 1)
 	for _, m := range d.Members {
 		if m.Number == self || m.State == directory.Down {
 			continue
@@ -400,7 +400,7 @@ func dial(t testing.TB, n *node) *raw {
 }
 
 func authenticate(t testing.TB, c net.Conn, n *node) error {
-	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Where.Load().Me()))
+	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Topology.Load().Me()))
 }
 
 func dialUnauthenticated(t testing.TB, n *node) *raw {
@@ -417,13 +417,13 @@ func dialUnauthenticated(t testing.TB, n *node) *raw {
 }
 
 // greeting is the hello of a member of d to another.
-func greeting(n *node, d *directory.Directory, from, to directory.Number) *hello {
+func greeting(n *node, d *directory.Topology, from, to directory.Number) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, leastProtocol, d.Member(to).Incarnation}
 }
 
 // admitted connects to a node as a member.
-func admitted(t testing.TB, n *node, d *directory.Directory, from, to directory.Number) *raw {
+func admitted(t testing.TB, n *node, d *directory.Topology, from, to directory.Number) *raw {
 	t.Helper()
 	r := dial(t, n)
 	if err := greet(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {

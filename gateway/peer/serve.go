@@ -43,7 +43,7 @@ func (s *serving) peerRestarted() bool {
 	if s.from == 0 {
 		return false
 	}
-	m := s.net.env.Where.Load().Member(s.from)
+	m := s.net.env.Topology.Load().Member(s.from)
 	return m != nil && m.Incarnation != s.incarnation
 }
 

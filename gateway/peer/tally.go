@@ -24,7 +24,7 @@ func (l *Loop) Tally(to directory.Number, asker Asker, ticket uint64) bool {
 // tally answers with the directory's epoch and the tally, or with nothing if that cannot be read just now.
 func (s *serving) tally(f *frame) {
 	out, start := begin(s.conn.W.Buf, kindReply, f.id)
-	epoch := s.net.env.Where.Load().Epoch
+	epoch := s.net.env.Topology.Load().Epoch
 	if v, ok := s.net.env.Tally.View(); ok && !s.fenced {
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))

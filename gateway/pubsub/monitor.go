@@ -35,7 +35,7 @@ const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKI
 const monitored = '+'
 
 func monitor(s *session.Session, r *session.LocalCall) {
-	h, start, d := of(s), len(r.Out.Buf), s.Server.Env.Where.Load()
+	h, start, d := of(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)

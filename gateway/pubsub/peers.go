@@ -67,7 +67,7 @@ func (d *heard) everything() bool { return !d.complete || d.overflow }
 
 // Follow makes the hub follow a newer directory, before the streams do. Calls must not
 // overlap.
-func (h *Hub) Follow(d *directory.Directory) {
+func (h *Hub) Follow(d *directory.Topology) {
 	h.mu.Lock()
 	if me := d.Me(); me != nil {
 		h.incarnation = me.Incarnation
@@ -218,7 +218,7 @@ func (h *Hub) next(p *peerNode) (l list, through uint64) {
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.local()
 		}
-		if key.kind != commands || !h.server.Env.Where.Load().Lacks(p.number, monitorRow.Number) {
+		if key.kind != commands || !h.server.Env.Topology.Load().Lacks(p.number, monitorRow.Number) {
 			l.entries = appendEntry(l.entries, key, uint32(count))
 		}
 		if delete(t.dirty, key); len(l.entries) >= listBytes {

@@ -64,7 +64,7 @@ func (srv *Server) Silent(a Answers) string {
 			continue
 		}
 		name := strconv.Itoa(int(a[i].From))
-		if m := srv.Env.Where.Load().Member(a[i].From); m != nil && m.Name != "" {
+		if m := srv.Env.Topology.Load().Member(a[i].From); m != nil && m.Name != "" {
 			name = m.Name
 		}
 		names = append(names, name)
@@ -75,7 +75,7 @@ func (srv *Server) Silent(a Answers) string {
 // newClientID returns a number that no other client of the cluster has, and that is
 // larger than those of this node's earlier ones.
 func (srv *Server) newClientID() uint64 {
-	return srv.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Where.Load().Self)
+	return srv.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
 }
 
 // clientNodeBits is how many low bits of a client's number are its node's.
@@ -88,7 +88,7 @@ func NodeOfClient(id int64) directory.Number {
 
 // Others returns the other nodes of the cluster, without those that are down.
 func (srv *Server) Others() (others []directory.Number) {
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	if len(d.Members) < 2 || srv.Streams == nil {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (srv *Server) Others() (others []directory.Number) {
 
 // unknownElsewhere tells whether a command concerns all nodes, and one of them does not know it.
 func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
-	d := srv.Env.Where.Load()
+	d := srv.Env.Topology.Load()
 	return d.Mixed && srv.commands[cmd.ID].Here != nil &&
 		slices.ContainsFunc(srv.Others(), func(n directory.Number) bool { return d.Lacks(n, cmd.Number) })
 }

@@ -37,7 +37,7 @@ type stand struct {
 // keys locked, so that nobody can serve the waiter yet.
 func (s *Session) block(from int64, call *saga.Call, why *saga.Blocked) {
 	env := s.Server.Env
-	d := env.Where.Load() // no shard leaves its node while a saga holds a key of it
+	d := env.Topology.Load() // no shard leaves its node while a saga holds a key of it
 	b := &blocking{s: s, why: why, from: from, stands: standsOf(env, d, why.Keys)}
 	w := why.Waiter
 	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
@@ -66,14 +66,14 @@ func (s *Session) block(from int64, call *saga.Call, why *saga.Blocked) {
 		return
 	}
 	b.begin()
-	if b.moved(env.Where.Load()) != nil { // Relocated may have come too early to see it
+	if b.moved(env.Topology.Load()) != nil { // Relocated may have come too early to see it
 		rerun([]*blocking{b})
 	}
 }
 
 // remote tells whether one of the keys is on another node. Then the shard that has an element first asks
 // this node, which runs the call again as the waiter's saga.
-func (b *blocking) remote(d *directory.Directory) bool {
+func (b *blocking) remote(d *directory.Topology) bool {
 	return slices.ContainsFunc(b.stands, func(at stand) bool { return !d.Mine(at.shard) })
 }
 

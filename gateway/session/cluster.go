@@ -283,7 +283,7 @@ type Link struct {
 }
 
 // StatusOf returns as much of a status as the directory tells.
-func StatusOf(d *directory.Directory) *ClusterStatus {
+func StatusOf(d *directory.Topology) *ClusterStatus {
 	st := &ClusterStatus{
 		ID: d.ClusterID, Name: d.Cluster, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]directory.Number{}, d.Voters...),
@@ -336,7 +336,7 @@ func StatusOf(d *directory.Directory) *ClusterStatus {
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []directory.Number) {
+func replicasOf(d *directory.Topology, m *directory.Member) (has, syncing []directory.Number) {
 	has, syncing = []directory.Number{}, []directory.Number{}
 	for _, c := range d.InSync(m.Number) {
 		has = append(has, c.Number)
@@ -354,7 +354,7 @@ func replicasOf(d *directory.Directory, m *directory.Member) (has, syncing []dir
 
 // fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
 // to its lender only.
-func needsFullSync(d *directory.Directory, m, replica *directory.Member) bool {
+func needsFullSync(d *directory.Topology, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
 		return a.Primary == m.Number && !a.In(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}

@@ -11,7 +11,7 @@ import (
 
 // setState changes the state of a node in the directory, and tells the observers.
 func (tr *troupe) setState(node int, state directory.State, observers ...int) {
-	tr.change(func(d *directory.Directory) { d.Members[node].State = state })
+	tr.change(func(d *directory.Topology) { d.Members[node].State = state })
 	for _, i := range observers {
 		tr.follow(i)
 	}

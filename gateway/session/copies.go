@@ -28,7 +28,7 @@ type Copies interface {
 	// Counts returns how many clients of this node keep copies, and how many prefixes they follow.
 	Counts() (clients, prefixes int)
 	// Follow makes it follow a newer directory. Calls must not overlap.
-	Follow(d *directory.Directory)
+	Follow(d *directory.Topology)
 	// Tick is to be called a few times a second.
 	Tick()
 	// Tracked tells whether any client of this node keeps copies.

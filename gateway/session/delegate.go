@@ -13,7 +13,7 @@ import (
 // delegate sends a call whole to the node that has all of its keys, if one does, or with whose keys it begins: see
 // peer.Loop.Call.
 func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
-	if call.Cmd.Flags&command.Internal != 0 || f.dir.Mixed { // a node of an older version may not know what a script calls
+	if call.Cmd.Flags&command.Internal != 0 || f.topo.Mixed { // a node of an older version may not know what a script calls
 		return false
 	}
 	// The other node does not know what a script must not do.
@@ -27,7 +27,7 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	}
 	w.remote = wire.Request{
 		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: in, Args: call.Args,
-		Epoch: f.dir.Assignments[w.srv.Env.Slots.Shard(in)].Epoch, Client: call.Client,
+		Epoch: f.topo.Assignments[w.srv.Env.Slots.Shard(in)].Epoch, Client: call.Client,
 	}
 	if call.User != nil {
 		w.remote.User = []byte(call.User.Name)

@@ -69,7 +69,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 		Cmd: info, DB: s.DB, Slot: in, Key: key, Args: args, Out: out, Now: s.w.clock(),
 		Client: client, Most: env.Slices.Most,
 	}
-	if d := s.inflight.dir; d != nil {
+	if d := s.inflight.topo; d != nil {
 		req.Epoch = d.Assignments[h.Index].Epoch
 	}
 	if h != r.locked && !r.lockShard(h) {
@@ -171,7 +171,7 @@ func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 		call.Allowance = engine.Unlimited
 	}
 	if s.Port.Cluster {
-		call.Node = s.Server.Env.Where.Load()
+		call.Node = s.Server.Env.Topology.Load()
 	}
 	if s.input.settings.scarce() {
 		call.Gate = s.scriptCheck()

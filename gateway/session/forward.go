@@ -62,8 +62,8 @@ func (f *inflight) forward(primary directory.Number, c keyCommand) {
 	}
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
-	assigned := &f.dir.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
-	if assigned.Primary == primary && !f.retries.any() && !f.dir.Lacks(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
+	assigned := &f.topo.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
+	if assigned.Primary == primary && !f.retries.any() && !f.topo.Lacks(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
 		return
 	}
 	c.args = words.Clone(c.args)
@@ -194,7 +194,7 @@ func (f *inflight) retryAll() {
 	if f.sent > 0 {
 		return
 	}
-	f.dir = f.s.Server.Env.Where.Load()
+	f.topo = f.s.Server.Env.Topology.Load()
 	r.wait = min(max(2*r.wait, firstRetry), lastRetry)
 	r.due = time.Now().Add(r.wait)
 	f.burst++
@@ -233,18 +233,18 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	}
 	srv, w := f.s.Server, f.s.w
 	index := srv.Env.Slots.Shard(r.slot)
-	assigned, h := &f.dir.Assignments[index], srv.Env.Shards[index]
-	now, remote := w.clock(), assigned.Primary != f.dir.Self
+	assigned, h := &f.topo.Assignments[index], srv.Env.Shards[index]
+	now, remote := w.clock(), assigned.Primary != f.topo.Self
 	switch {
-	case remote && srv.down(f.dir, assigned.Primary):
-		if f.dir.Survives(assigned.Primary) { // its copy will take over
+	case remote && srv.down(f.topo, assigned.Primary):
+		if f.topo.Survives(assigned.Primary) { // its copy will take over
 			return "", false
 		}
-		if m := f.dir.Member(assigned.Primary); m != nil && m.Disk != 0 {
+		if m := f.topo.Member(assigned.Primary); m != nil && m.Disk != 0 {
 			return errNodeAway, false
 		}
 		return errNodeDown, false
-	case f.dir.Lacks(assigned.Primary, r.cmd.Number):
+	case f.topo.Lacks(assigned.Primary, r.cmd.Number):
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
@@ -268,7 +268,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 
 // down tells whether a member of d does not answer. It is true, too, for one that has left the cluster since:
 // its shards have moved.
-func (srv *Server) down(d *directory.Directory, number directory.Number) bool {
+func (srv *Server) down(d *directory.Topology, number directory.Number) bool {
 	m := d.Member(number)
 	return m == nil || m.State == directory.Down || srv.Streams.Suspected(number)
 }

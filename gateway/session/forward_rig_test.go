@@ -26,7 +26,7 @@ const patience = 30 * time.Second
 type troupe struct {
 	t     testing.TB
 	nodes []*gateway.Gateway
-	dir   *directory.Directory
+	dir   *directory.Topology
 	gone  []bool // by node: it has been stopped
 }
 
@@ -41,7 +41,7 @@ func newTroupe(t testing.TB, n int, portable bool) *troupe {
 // newTroupeBehind is newTroupe for nodes that advertise another peer port than the one they listen on.
 func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *troupe {
 	t.Helper()
-	tr := &troupe{t: t, gone: make([]bool, n), dir: &directory.Directory{
+	tr := &troupe{t: t, gone: make([]bool, n), dir: &directory.Topology{
 		Slots: directory.Even(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), Cluster: "test",
 		Assignments: make([]directory.Assignment, troupeShards),
 	}}
@@ -107,7 +107,7 @@ func (tr *troupe) follow(i int) {
 }
 
 // change makes a newer directory, of which nobody knows yet.
-func (tr *troupe) change(f func(d *directory.Directory)) {
+func (tr *troupe) change(f func(d *directory.Topology)) {
 	next := *tr.dir
 	next.Epoch++
 	next.Members = append([]directory.Member(nil), next.Members...)

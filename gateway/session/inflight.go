@@ -16,7 +16,7 @@ import (
 type inflight struct {
 	s *Session
 	// dir routes all of them, so that commands on one key take the same way and stay in order.
-	dir   *directory.Directory
+	topo  *directory.Topology
 	keys  keySet // of all commands since none was in flight
 	sagas int    // how many of those were sagas
 	looks int    // how many of those were about all keys: DBSIZE and SCAN
@@ -38,7 +38,7 @@ type inflight struct {
 func (f *inflight) begin(info *command.Info) (ticket uint64) {
 	r := &f.s.Replies
 	if r.len() == 0 {
-		f.dir, f.keys = f.s.Server.Env.Where.Load(), r.memory.keys.take()
+		f.topo, f.keys = f.s.Server.Env.Topology.Load(), r.memory.keys.take()
 		f.s.w.waiting++
 		f.burst, f.sagaBytes = f.burst+1, 0
 	}
@@ -73,7 +73,7 @@ func (f *inflight) finished(ticket uint64, out []byte) {
 	if r.len() == 0 {
 		s.w.waiting--
 		r.memory.giveKeySet(f.keys)
-		f.dir, f.keys, f.sagas, f.looks, f.anywhere, f.retries = nil, keySet{}, 0, 0, false, nil
+		f.topo, f.keys, f.sagas, f.looks, f.anywhere, f.retries = nil, keySet{}, 0, 0, false, nil
 	}
 	if !r.emitting && (len(r.ready) > 0 || r.len() == 0) {
 		r.emitting = true
@@ -120,7 +120,7 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 	info, err := s.Server.Table.Resolve(args)
 	if err != "" || s.Debugger != nil ||
 		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.any() ||
-		r.len() >= maxInFlight || r.early+len(r.behind.Buf) >= maxEarly || f.dir != s.Server.Env.Where.Load() {
+		r.len() >= maxInFlight || r.early+len(r.behind.Buf) >= maxEarly || f.topo != s.Server.Env.Topology.Load() {
 		return false
 	}
 	if f.anywhere {
@@ -155,8 +155,8 @@ func (f *inflight) postTo(h *shard.Handle, req *engine.Request) {
 	own := *req
 	own.Args, own.Most = words.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)
-	own.Epoch = f.dir.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
-	f.s.Replies.hold()                           // on one node a client's commands run one after the other
+	own.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
+	f.s.Replies.hold()                            // on one node a client's commands run one after the other
 	f.tell(h, &own, ticket)
 }
 

@@ -118,7 +118,7 @@ func (m *Master) Address() string {
 
 // Orphaned tells whether the node that has the link is down or gone. It could not say so in State.
 func (m *Master) Orphaned(srv *Server) bool {
-	node := srv.Env.Where.Load().Member(m.Node)
+	node := srv.Env.Topology.Load().Member(m.Node)
 	return node == nil || node.State == directory.Down
 }
 

@@ -12,7 +12,7 @@ import (
 // by the promoted replica, but expensive ones are not, because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tr := newTroupe(t, 3, false)
-	tr.change(func(d *directory.Directory) {
+	tr.change(func(d *directory.Topology) {
 		d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, IncarnationID: 3}
 	})
 	for i := range tr.nodes {
@@ -44,7 +44,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Joined(2) })
 	})
 	<-stopped
-	tr.change(func(d *directory.Directory) {
+	tr.change(func(d *directory.Topology) {
 		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {

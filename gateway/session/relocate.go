@@ -14,7 +14,7 @@ import (
 // fail as a node is down. If a copy is to take over from that node, they wait for it.
 
 // standsOf returns the queues of keys by shard.
-func standsOf(env *saga.Env, d *directory.Directory, keys [][]byte) (stands []stand) {
+func standsOf(env *saga.Env, d *directory.Topology, keys [][]byte) (stands []stand) {
 	for _, key := range keys {
 		shard := env.ShardOf(key)
 		if !slices.ContainsFunc(stands, func(at stand) bool { return at.shard == shard }) {
@@ -25,7 +25,7 @@ func standsOf(env *saga.Env, d *directory.Directory, keys [][]byte) (stands []st
 }
 
 // moved returns the first queue whose shard has moved or whose node is down, nil if there is none.
-func (b *blocking) moved(d *directory.Directory) *stand {
+func (b *blocking) moved(d *directory.Topology) *stand {
 	for i := range b.stands {
 		at := &b.stands[i]
 		p := &d.Assignments[at.shard]
@@ -61,7 +61,7 @@ func rerun(waits []*blocking) {
 // Relocated makes the blocked clients follow a directory, which differs from the one
 // before. It is to be called once d is the newest, and costs nothing to speak of
 // unless shards have moved or nodes gone down, and clients are blocked.
-func (srv *Server) Relocated(before, d *directory.Directory) {
+func (srv *Server) Relocated(before, d *directory.Topology) {
 	srv.admission.spare.Store(int32(d.Spare()))
 	if srv.Stats.Blocked.Load() > 0 && displaced(before, d) {
 		waitAnew(srv.blocked(), func(b *blocking) *stand { return b.moved(d) })
@@ -104,7 +104,7 @@ func (srv *Server) blocked() (waits []*blocking) {
 
 // displaced tells whether a shard has another place in d than before, or a member has
 // gone down, or is down and has lost a copy.
-func displaced(before, d *directory.Directory) bool {
+func displaced(before, d *directory.Topology) bool {
 	if len(before.Assignments) != len(d.Assignments) {
 		return true
 	}

@@ -57,7 +57,7 @@ func (z *sizes) begin() {
 func (z *sizes) look() {
 	w := z.w
 	w.clock()
-	d := w.srv.Env.Where.Load()
+	d := w.srv.Env.Topology.Load()
 	z.last, z.now = z.now, z.last[:0]
 	z.looks++
 	z.left = 1 // until all are asked

@@ -57,7 +57,7 @@ type surveyed struct {
 func (s *Surveyor) walk(srv *Server) {
 	var found surveyed
 	var mine []*shard.Handle
-	d, of := srv.Env.Where.Load(), int64(0)
+	d, of := srv.Env.Topology.Load(), int64(0)
 	for i, h := range srv.Env.Shards {
 		if d.Mine(i) {
 			mine, of = append(mine, h), of+h.Engine.Keys.Load()

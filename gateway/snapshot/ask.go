@@ -73,7 +73,7 @@ func (x *Service) answer(what request, name string) []byte {
 type Sources struct {
 	x     *Service
 	name  string
-	where *directory.Directory // when they began
+	topo  *directory.Topology // when they began
 	nodes []directory.Number
 }
 
@@ -83,7 +83,7 @@ func (s *Sources) requestAll(ctx context.Context, what request) ([][]byte, error
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
 		all.Go(func() {
-			if responses[i], errs[i] = s.requestOne(ctx, node, what); errs[i] != nil && node != s.where.Self {
+			if responses[i], errs[i] = s.requestOne(ctx, node, what); errs[i] != nil && node != s.topo.Self {
 				errs[i] = fmt.Errorf("a part is missing: %w (node %d)", errs[i], node)
 			}
 		})
@@ -95,7 +95,7 @@ func (s *Sources) requestAll(ctx context.Context, what request) ([][]byte, error
 func (s *Sources) requestOne(ctx context.Context, node directory.Number, what request) (response []byte, err error) {
 	for ; ; what = askMore {
 		var piece []byte
-		if node == s.where.Self {
+		if node == s.topo.Self {
 			piece = s.x.answer(what, s.name)
 		} else if piece, err = peer.Await(ctx, s.x.srv.Streams, node, topic, append([]byte{byte(what)}, s.name...)); err != nil {
 			return nil, err
@@ -119,9 +119,9 @@ func (s *Sources) moved() error {
 	if s.x.srv.Fenced() {
 		return errFenced
 	}
-	if now := s.x.srv.Env.Where.Load(); now != s.where {
+	if now := s.x.srv.Env.Topology.Load(); now != s.topo {
 		for i := range now.Assignments {
-			if now.Assignments[i].Epoch != s.where.Assignments[i].Epoch {
+			if now.Assignments[i].Epoch != s.topo.Assignments[i].Epoch {
 				return fmt.Errorf("shard %d has another owner", i)
 			}
 		}

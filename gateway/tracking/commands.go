@@ -118,7 +118,7 @@ func track(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Where.Load().Self {
+	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
 		r.AskNodes(s, slices.DeleteFunc(s.Server.Others(), func(n directory.Number) bool { return n != nodeOf(to) }), r.Args,
 			func(r *session.LocalCall, a session.Answers) {
 				if silent := s.Server.Silent(a); silent != "" {
@@ -129,7 +129,7 @@ func track(s *session.Session, r *session.LocalCall) {
 			})
 		return
 	}
-	begin(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Where.Load().Self)
+	begin(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
 }
 
 // clientHere tells another node whether the client is there that the command redirects to.

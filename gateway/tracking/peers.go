@@ -29,7 +29,7 @@ type node struct {
 }
 
 // Follow makes the tracker follow a newer directory. Calls must not overlap.
-func (t *Tracker) Follow(d *directory.Directory) {
+func (t *Tracker) Follow(d *directory.Topology) {
 	gone := false
 	t.mu.Lock()
 	for number, n := range t.nodes {

@@ -61,7 +61,7 @@ type holder struct {
 }
 
 // Shards returns the shards that this node takes over from a process, with their epochs: those of a holder, or all, if that is 0.
-func Shards(d *directory.Directory, of, holder directory.IncarnationID) map[int]uint64 {
+func Shards(d *directory.Topology, of, holder directory.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PromotedFrom == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
@@ -72,7 +72,7 @@ func Shards(d *directory.Directory, of, holder directory.IncarnationID) map[int]
 }
 
 // holders returns the holders of what this node takes over from a process.
-func (links Links) holders(d *directory.Directory, of directory.IncarnationID) (all []*holder) {
+func (links Links) holders(d *directory.Topology, of directory.IncarnationID) (all []*holder) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
 		if epochs := Shards(d, of, at); len(epochs) > 0 {
 			all = append(all, &holder{links[at], Share{Of: of, Epochs: epochs}})
@@ -82,14 +82,14 @@ func (links Links) holders(d *directory.Directory, of directory.IncarnationID) (
 }
 
 // EndHolders ends the links to the holders of what this node takes over from a process.
-func (links Links) EndHolders(d *directory.Directory, of directory.IncarnationID) {
+func (links Links) EndHolders(d *directory.Topology, of directory.IncarnationID) {
 	for _, h := range links.holders(d, of) {
 		h.End()
 	}
 }
 
 // Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
-func Take(d *directory.Directory, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
+func Take(d *directory.Topology, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
 	all, err := gather(d, of, c, copies, links)
 	if all != nil {
 		all.Outcomes = append(recall(d, of, copies), all.Outcomes...)
@@ -98,7 +98,7 @@ func Take(d *directory.Directory, of directory.IncarnationID, c Replica, copies 
 }
 
 // gather is Take for the shards, and the sagas of the logs that these come from.
-func gather(d *directory.Directory, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
+func gather(d *directory.Topology, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
 	missing := lacks(d, c, Shards(d, of, 0))
 	if len(missing) == 0 {
 		share(c, links.holders(d, of))
@@ -122,7 +122,7 @@ func gather(d *directory.Directory, of directory.IncarnationID, c Replica, copie
 
 // recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
 // without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
-func recall(d *directory.Directory, of directory.IncarnationID, copies ReplicaLookup) (committed []replay.Outcome) {
+func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
 		before := copies(f.IncarnationID)
 		if f.Log != of || f.IncarnationID == of || f.As != f.IncarnationID || before == nil {
@@ -140,7 +140,7 @@ func recall(d *directory.Directory, of directory.IncarnationID, copies ReplicaLo
 }
 
 // lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
-func lacks(d *directory.Directory, c Replica, epochs map[int]uint64) map[int]uint64 {
+func lacks(d *directory.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.With(func(l Log) {
 		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].IsIn(l.Standby().Kept(n)) })
@@ -219,7 +219,7 @@ func extend(l Log, s *Share) {
 }
 
 // Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
-func Needed(d *directory.Directory, of directory.IncarnationID) bool {
+func Needed(d *directory.Topology, of directory.IncarnationID) bool {
 	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().IncarnationID) }
 	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Log == of && f.Member == d.Self }) ||
 		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
@@ -227,7 +227,7 @@ func Needed(d *directory.Directory, of directory.IncarnationID) bool {
 
 // Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
-func Recalled(d *directory.Directory, of directory.IncarnationID) bool {
+func Recalled(d *directory.Topology, of directory.IncarnationID) bool {
 	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of && f.As == of }) &&
 		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.HandedOver() })
 }
