@@ -192,7 +192,7 @@ func (k *keeper) wants() bool {
 	return k.file != nil && len(k.settings.Load().Points) > 0
 }
 
-var errNoFolder = errors.New("this node has no folder for them")
+var errNoDirectory = errors.New("this node has no folder for them")
 
 // last writes the keys of the cluster's last node, when that is to end. No client can change any from then on. If it
 // fails, the node goes on. If shards were lost with other nodes, the file with all of them stays, too.

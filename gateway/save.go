@@ -136,7 +136,7 @@ func (k *keeper) write(
 	ctx context.Context, snap *snapshot.Snapshot, sequence int64, whole bool, progress func(keys int),
 ) (keys int, err error) {
 	if k.file == nil {
-		return 0, errNoFolder
+		return 0, errNoDirectory
 	}
 	k.one.Lock()
 	defer k.one.Unlock()

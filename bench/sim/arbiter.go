@@ -26,7 +26,7 @@ func (a *arbiter) found() {
 	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.folder()}})
+		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.dataDirID()}})
 		a.acked[n.number], a.run[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.topo.Assignments {

@@ -50,7 +50,7 @@ const (
 // describe returns what a process says of itself.
 func (p *process) describe() catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.folder()},
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.dataDirID()},
 	}}
 }
 

@@ -166,7 +166,7 @@ const (
 )
 
 // folder is the number of the node's folder, 0: it has no disk.
-func (s *storage) folder() uint64 {
+func (s *storage) dataDirID() uint64 {
 	if s.drive != nil && s.p.w.o.Replicated { // each process has a new disk
 		return s.p.incarnation<<16 | uint64(s.p.number)
 	}

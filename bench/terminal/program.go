@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	name    = "troupe"
-	hint    = "`" + name
-	folder  = "./cmd/troupe"
-	address = "github.com/troupedb/troupe/cmd/troupe"
+	name       = "troupe"
+	hint       = "`" + name
+	packageDir = "./cmd/troupe"
+	address    = "github.com/troupedb/troupe/cmd/troupe"
 )
 
 // Program returns what a person types to start this program once more, from the same
@@ -24,7 +24,7 @@ var Program = sync.OnceValue(func() string {
 	if err != nil {
 		return name
 	}
-	return program(os.Args[0], executable, isFolder(folder))
+	return program(os.Args[0], executable, isDir(packageDir))
 })
 
 // builtToRun is the path of a program that `go run` has built: in a temporary folder
@@ -36,14 +36,14 @@ var builtToRun = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\
 func program(word, executable string, inModule bool) string {
 	switch {
 	case builtToRun.MatchString(filepath.Clean(executable)) && inModule:
-		return "go run " + folder
+		return "go run " + packageDir
 	case builtToRun.MatchString(filepath.Clean(executable)):
 		return "go run " + address
 	}
 	return Quote(word)
 }
 
-func isFolder(path string) bool {
+func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }

@@ -24,7 +24,7 @@ type incarnationRecord struct {
 
 // begin records that this process has the directory. It returns the incarnation of the process that had it
 // before if that has certainly ended, else 0.
-func (h *folder) begin(incarnation uint64) (ended uint64, err error) {
+func (h *nodeDir) begin(incarnation uint64) (ended uint64, err error) {
 	if h.dir == "" {
 		return 0, nil
 	}

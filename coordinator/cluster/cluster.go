@@ -22,7 +22,7 @@ type Cluster struct {
 	o           Options
 	id          identity
 	incarnation uint64
-	folder      *folder
+	nodeDir     *nodeDir
 	had         []catalog.Keys // what the last process had, as far as this node knows
 	before      before
 	store       *store
@@ -86,15 +86,15 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 // start is Start; end ends ctx.
 func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error {
 	var err error
-	if c.id, c.folder, err = open(&c.o); err != nil {
+	if c.id, c.nodeDir, err = open(&c.o); err != nil {
 		return err
 	}
 	c.store = newStore(c.id.ID)
-	if c.before.ended, err = c.folder.begin(c.incarnation); err != nil {
+	if c.before.ended, err = c.nodeDir.begin(c.incarnation); err != nil {
 		return err
 	}
 	if c.o.Dir != "" {
-		c.had = c.folder.readKeys()
+		c.had = c.nodeDir.readKeys()
 	}
 	if err := c.startTransport(); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error 
 // resume starts the replica of an existing log, and returns when that has applied what the log knows to be
 // committed. It gives up a log without a cluster: the node ended before it was a member.
 func (c *Cluster) resume(ctx context.Context) error {
-	if len(c.folder.log.Groups()) == 0 {
+	if len(c.nodeDir.log.Groups()) == 0 {
 		return nil
 	}
 	if err := c.startRaft(false); err != nil {
@@ -174,7 +174,7 @@ const resumeEvery = 5 * time.Millisecond
 func (c *Cluster) startRaft(bootstrap bool) error {
 	id := c.id.RaftID
 	r, err := runner.Start(runner.Config{
-		Log: c.folder.log, Bootstrap: bootstrap,
+		Log: c.nodeDir.log, Bootstrap: bootstrap,
 		Node: replica.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
 			Warn: func(format string, args ...any) { c.o.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
@@ -301,8 +301,8 @@ func (c *Cluster) Stop() {
 	if c.transport != nil {
 		c.transport.Stop()
 	}
-	if c.folder != nil {
-		errs = append(errs, c.folder.close())
+	if c.nodeDir != nil {
+		errs = append(errs, c.nodeDir.close())
 	}
 	if err := errors.Join(errs...); err != nil {
 		c.o.Logger.Warn("the node's part in the cluster has not ended well", "error", err)

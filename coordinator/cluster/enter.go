@@ -61,7 +61,7 @@ func (c *Cluster) giveUpLog() error {
 	c.raft().Stop()
 	c.raftRunner.Store(nil)
 	c.store.reset()
-	renewed, err := c.folder.renew(c.id)
+	renewed, err := c.nodeDir.renew(c.id)
 	c.id.RaftID = renewed.RaftID // others read the rest already
 	return err
 }

@@ -92,7 +92,7 @@ func (f *follower) look() {
 			if r.Times > 0 {
 				f.c.membership.SetRecovery(r)
 			}
-			if err := f.c.folder.settle(&f.c.id, origin, r.Times, d.Shards()); err != nil {
+			if err := f.c.nodeDir.settle(&f.c.id, origin, r.Times, d.Shards()); err != nil {
 				f.c.o.Logger.Error("cannot note in --dir which cluster this node is in", "error", err)
 			}
 		}

@@ -55,7 +55,7 @@ func passing(cluster, name string) identity {
 }
 
 // folder is the directory with a node's identity and log. Its zero value is memory.
-type folder struct {
+type nodeDir struct {
 	dir  string
 	lock *disk.OS // locked, so that no other process can use the directory
 	log  *wal.Log
@@ -65,13 +65,13 @@ type folder struct {
 
 // open returns the node's identity and its log. A log is only continued under the raft id that it was written
 // under, as it has votes and acknowledgements.
-func open(o *Options) (id identity, h *folder, err error) {
+func open(o *Options) (id identity, h *nodeDir, err error) {
 	if o.Dir == "" {
-		h = &folder{}
+		h = &nodeDir{}
 		h.log, err = wal.Open(disk.NewMemory(), wal.Options{})
 		return passing(o.Cluster, o.Name), h, err
 	}
-	h = &folder{dir: o.Dir}
+	h = &nodeDir{dir: o.Dir}
 	h.lock, err = disk.OpenOS(filepath.Join(o.Dir, logDir))
 	if errors.Is(err, disk.ErrInUse) {
 		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", o.Dir)
@@ -92,7 +92,7 @@ func open(o *Options) (id identity, h *folder, err error) {
 }
 
 // identity reads the node's identity, or makes a new one, unless there is data of shards, which has an owner.
-func (h *folder) identity(data bool) (identity, error) {
+func (h *nodeDir) identity(data bool) (identity, error) {
 	id, err := readIdentity(h.dir)
 	if err != nil {
 		return id, fmt.Errorf("%s does not read (%w): move it away, and the node is a new one", filepath.Join(h.dir, identityFile), err)
@@ -112,7 +112,7 @@ func (h *folder) identity(data bool) (identity, error) {
 
 // renew gives the node a new raft id and an empty log, as promises under the old id are unknown or useless. It
 // removes the log first, so that after a crash the old log is never continued under the new id.
-func (h *folder) renew(id identity) (identity, error) {
+func (h *nodeDir) renew(id identity) (identity, error) {
 	for _, group := range h.log.Groups() {
 		if err := h.log.Drop(group); err != nil {
 			return id, fmt.Errorf("begin the node's log anew: %w", err)
@@ -129,7 +129,7 @@ func (h *folder) renew(id identity) (identity, error) {
 }
 
 // settle records the cluster that the node is in.
-func (h *folder) settle(id *identity, cluster string, recoveries, shards int) error {
+func (h *nodeDir) settle(id *identity, cluster string, recoveries, shards int) error {
 	if h.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (h *folder) settle(id *identity, cluster string, recoveries, shards int) er
 	return writeIdentity(h.dir, *id)
 }
 
-func (h *folder) close() (err error) {
+func (h *nodeDir) close() (err error) {
 	if h.log != nil {
 		for _, group := range h.log.Groups() {
 			if h.forgets.Load() {

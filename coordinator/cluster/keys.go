@@ -39,14 +39,14 @@ func (c *Cluster) noteKeys() {
 		}
 		if noted == nil || !slices.Equal(keys, noted) {
 			noted = keys
-			if err := c.folder.writeKeys(keys); err != nil {
+			if err := c.nodeDir.writeKeys(keys); err != nil {
 				c.o.Logger.Warn("cannot note how many keys there are", "error", err)
 			}
 		}
 	}
 }
 
-func (h *folder) writeKeys(keys []catalog.Keys) error {
+func (h *nodeDir) writeKeys(keys []catalog.Keys) error {
 	b, err := json.Marshal(keys)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (h *folder) writeKeys(keys []catalog.Keys) error {
 }
 
 // readKeys returns the last process's record, nothing if it cannot be read.
-func (h *folder) readKeys() (keys []catalog.Keys) {
+func (h *nodeDir) readKeys() (keys []catalog.Keys) {
 	b, err := os.ReadFile(filepath.Join(h.dir, keysFile))
 	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {
 		return nil

@@ -222,8 +222,8 @@ func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
 		return errors.New("the cluster was recovered without this node, whose data was given up: stop it, and start it again to join with none")
 	}
 	c.raft().Stop()
-	for _, group := range c.folder.log.Groups() {
-		if err := c.folder.log.Drop(group); err != nil {
+	for _, group := range c.nodeDir.log.Groups() {
+		if err := c.nodeDir.log.Drop(group); err != nil {
 			return fmt.Errorf("begin the catalog's log anew: %w", err)
 		}
 	}

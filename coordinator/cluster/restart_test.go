@@ -172,7 +172,7 @@ func TestFoundingCutShort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Cluster{o: o, id: id, folder: h, store: newStore(id.ID)}
+	c := &Cluster{o: o, id: id, nodeDir: h, store: newStore(id.ID)}
 	if err := c.startRaft(true); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func (c *Cluster) witnessLoop(over func()) {
 			since = time.Now()
 		case left || time.Since(since) > goneAfter:
 			c.o.Logger.Warn("all nodes with shards have ended, and none of them has a disk: this witness waits for a new cluster")
-			c.folder.forgets.Store(true)
+			c.nodeDir.forgets.Store(true)
 			over()
 			return
 		}

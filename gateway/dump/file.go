@@ -133,7 +133,7 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	if path != f.path(0) {
 		preserved = f.path(0)
 	}
-	return preserved, syncFolder(f.dir)
+	return preserved, syncDir(f.dir)
 }
 
 // RemoveAbandoned removes the temporary files of saves that a crash has interrupted. It leaves those that another node
@@ -174,7 +174,7 @@ func writeAndSync(f *os.File, write func(io.Writer) error) error {
 }
 
 // syncFolder makes the names in a folder safe.
-func syncFolder(dir string) error {
+func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

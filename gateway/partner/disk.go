@@ -56,7 +56,7 @@ func (k keeper) open(c *localReplica, recall bool) {
 	c.mu.Lock()
 	done := k.o.Disk.Dir == "" || c.disk != stored{}
 	c.mu.Unlock()
-	path := folder(k.o.Disk.Dir, c.of.IncarnationID)
+	path := replicaDir(k.o.Disk.Dir, c.of.IncarnationID)
 	if done {
 		return
 	}
@@ -116,7 +116,7 @@ func (k keeper) check(c *localReplica, err error) {
 	_ = c.disk.files.close() // it has the same error
 	c.disk = stored{failed: time.Now()}
 	k.o.Logger.Error("the copy of another node's shards is in memory only, until the disk takes it again", "member", c.of.Member,
-		"error", errors.Join(err, os.RemoveAll(folder(k.o.Disk.Dir, c.of.IncarnationID))))
+		"error", errors.Join(err, os.RemoveAll(replicaDir(k.o.Disk.Dir, c.of.IncarnationID))))
 }
 
 // run looks after the files until the node stops.
@@ -251,7 +251,7 @@ func (k keeper) rewrite(c *localReplica, d *directory.Topology) {
 func (k keeper) renew(c *localReplica) {
 	var err error
 	if c.disk.saved = 0; c.disk.files == nil {
-		c.disk.files, err = newFiles(folder(k.o.Disk.Dir, c.of.IncarnationID))
+		c.disk.files, err = newFiles(replicaDir(k.o.Disk.Dir, c.of.IncarnationID))
 	} else {
 		c.disk.needed, err = c.disk.files.Cut()
 	}
@@ -311,7 +311,7 @@ func (k keeper) sweep() {
 		awaited := m != nil && (m.StoredAt == d.Self || mutual(d, m.Number))
 		var err error
 		if !awaited && d.Me() != nil && k.copyOf(of) == nil && k.o.Disk.Secured(d.Layout()) && k.ctx.Err() == nil {
-			err = os.Rename(folder(k.o.Disk.Dir, of), trash) // to remove it may take long
+			err = os.Rename(replicaDir(k.o.Disk.Dir, of), trash) // to remove it may take long
 		}
 		k.swap.Unlock()
 		if err = errors.Join(err, os.RemoveAll(trash)); err != nil {

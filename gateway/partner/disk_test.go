@@ -58,7 +58,7 @@ func TestCopyOnDisk(t *testing.T) {
 		if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 			t.Errorf("seed %d: the files are %v", seed, names)
 		}
-		f, l, err := loadFiles(folder(dir, 1), 0)
+		f, l, err := loadFiles(replicaDir(dir, 1), 0)
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}

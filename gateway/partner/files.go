@@ -32,7 +32,7 @@ type files struct {
 	fs *disk.OS
 }
 
-func folder(dir string, of directory.IncarnationID) string {
+func replicaDir(dir string, of directory.IncarnationID) string {
 	return filepath.Join(dir, strconv.Itoa(int(of)))
 }
 
@@ -131,7 +131,7 @@ func Handed(dir string, by directory.IncarnationID, epochs map[int]uint64) (map[
 	if !slices.Contains(Stored(dir), by) {
 		return nil, nil
 	}
-	f, l, err := loadFiles(folder(dir, by), 0)
+	f, l, err := loadFiles(replicaDir(dir, by), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +165,7 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 	if !o.read {
 		o.read = true
 		for _, of := range Stored(o.Dir) {
-			if err := o.load(folder(o.Dir, of)); err != nil {
+			if err := o.load(replicaDir(o.Dir, of)); err != nil {
 				o.Logger.Warn("a copy on the disk cannot be read", "error", err)
 			}
 		}

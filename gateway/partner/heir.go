@@ -47,7 +47,7 @@ func (h promoter) load(d *directory.Topology, of directory.IncarnationID) (*repl
 	}
 	h.holders().EndHolders(d, of)
 	h.o.Logger.Warn("this node takes shards over from a copy on its disk, and serves nothing until it has read that", "shards", len(epochs))
-	f, l, err := loadFiles(folder(h.o.Disk.Dir, of), d.PreviousIncarnations[at].TruncateAt)
+	f, l, err := loadFiles(replicaDir(h.o.Disk.Dir, of), d.PreviousIncarnations[at].TruncateAt)
 	if err != nil {
 		return nil, err
 	}
