@@ -29,7 +29,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 			t.Fatal(err)
 		}
 		cfg := gateway.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.Streams, cfg.Logger, cfg.Portable = 0, shards, l, slog.New(slog.DiscardHandler), portable
+		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, shards, l, slog.New(slog.DiscardHandler), portable
 		port := l.Addr().(*net.TCPAddr).Port
 		g, err := gateway.Start(cfg)
 		if err != nil {
@@ -42,7 +42,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		clients = append(clients, c)
 		d.Members = append(d.Members, directory.Member{
 			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{SlotsPort: g.SlotsAddr().Port}, StreamPort: port, Incarnation: uint64(i + 1),
+			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{SlotsPort: g.SlotsAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i, g := range nodes {

@@ -57,9 +57,9 @@ type Config struct {
 	Dump          DumpConfig
 	// Streams is the listening socket for the streams of other nodes, nil: there are
 	// none, or Cluster has them.
-	Streams *net.TCPListener
+	PeerListener *net.TCPListener
 	// StreamTLS is mutual TLS for them, nil: they are plain.
-	StreamTLS *StreamTLS
+	PeerTLS *PeerTLS
 	// Cluster is how the node takes part in a cluster, nil: it does not.
 	Cluster *ClusterConfig
 }
@@ -150,7 +150,7 @@ type Gateway struct {
 	Server *session.Server
 
 	sagas     *coordinator.Coordinators
-	streams   *peer.Net
+	peers     *peer.Net
 	hub       *pubsub.Hub
 	driver    netloop.Driver
 	movers    *movers
@@ -227,8 +227,8 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	g.keeper.checkFiles()
-	if cfg.Streams != nil {
-		g.streams.Serve(cfg.Streams)
+	if cfg.PeerListener != nil {
+		g.peers.Serve(cfg.PeerListener)
 	}
 	if !served {
 		if err := g.at.serve(g); err != nil {
@@ -281,7 +281,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.Server.Ports.Target = clientTarget(&g.at.Listening, cfg)
 	node.Env.Pulse.Fenced = g.Server.Fenced
 	g.Server.Guard.Describe = conn.Describe
-	g.openStreams(cfg, tracking.Riders{Tracker: copies})
+	g.initPeers(cfg, tracking.Riders{Tracker: copies})
 	g.snapshots = snapshot.New(g.Server, conn.RedisVersion)
 	g.storage.links = g.newRedisSync()
 	g.hub.Attach(g.Server)
@@ -343,7 +343,7 @@ func (g *Gateway) startLoops(cfg *Config) error {
 	if g.driver, err = netloop.New(netloop.Options{Loops: loops, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Log: g.storage.log}, g.Server, keepAlive); err != nil {
 		return err
 	}
-	g.streams.Attach(g.driver)
+	g.peers.Attach(g.driver)
 	return nil
 }
 
@@ -450,14 +450,14 @@ func (g *Gateway) end() {
 	if g.movers != nil {
 		g.movers.stop()
 	}
-	if g.streams != nil {
-		g.streams.Stop()
+	if g.peers != nil {
+		g.peers.Stop()
 	}
 	if g.driver != nil {
 		g.driver.Close()
 	}
-	if g.streams != nil {
-		g.streams.Wait()
+	if g.peers != nil {
+		g.peers.Wait()
 	}
 	g.keeper.stop()
 	if g.storage.replication != nil { // nothing leaves the node any more

@@ -27,16 +27,16 @@ import (
 type ClusterConfig struct {
 	Name, Cluster, Zone string
 	// Host is the address at which other nodes, and clients, reach this one.
-	Host                              string
-	StreamPort, GossipPort, ActorPort int
-	Dir                               string
-	Join                              []string
-	Expect                            int
-	ReplicationFactor                 int // of each key, in a cluster that this node founds; 0: as many as usual
-	Witness                           bool
-	Discoverable                      bool // see cluster.Options
-	Secret                            auth.Secret
-	TLS                               *transport.TLS
+	Host                            string
+	PeerPort, GossipPort, ActorPort int
+	Dir                             string
+	Join                            []string
+	Expect                          int
+	ReplicationFactor               int // of each key, in a cluster that this node founds; 0: as many as usual
+	Witness                         bool
+	Discoverable                    bool // see cluster.Options
+	Secret                          auth.Secret
+	TLS                             *transport.TLS
 	// Isolated makes the node a cluster of its own, which is how a standalone node keeps a log and a catalog in Dir.
 	Isolated bool
 	// JoinOptions are the flags, besides --cluster and --join, that the suggested command for a new node needs.
@@ -47,7 +47,7 @@ type ClusterConfig struct {
 type member struct {
 	g *Gateway
 	*cluster.Cluster
-	streams           *net.TCPListener
+	peerListener      *net.TCPListener
 	joinCommand       string
 	replicationFactor int // that it was started with, 0: it was not told
 	dir               string
@@ -105,7 +105,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // clients are served elsewhere than where the nodes speak
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.StreamPort)))
+	l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
 	if err != nil {
 		return listenError(bind, c, err)
 	}
@@ -126,7 +126,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 			SlotsPort: g.at.slots.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
 			Announced: settings.Announced(g.Server.Config),
 		},
-		ClientPort: g.at.plain.Port, StreamPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
+		ClientPort: g.at.plain.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: g.joinProgress(cfg.Progress), Commands: g.Node.Table.Numbers(),
 		Founding: cluster.Founding{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
@@ -137,13 +137,13 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err)
 	}
-	g.member = &member{g: g, Cluster: m, streams: l.(*net.TCPListener), replicationFactor: c.ReplicationFactor, dir: c.Dir, isolated: c.Isolated}
+	g.member = &member{g: g, Cluster: m, peerListener: l.(*net.TCPListener), replicationFactor: c.ReplicationFactor, dir: c.Dir, isolated: c.Isolated}
 	if !c.Isolated {
 		gossipPort, _ := m.Ports()
 		g.member.joinCommand = suggest.Join(m.Topology().Cluster, c.Host, gossipPort, c.JoinOptions)
 	}
 	g.movers.decide = m
-	cfg.Shards, cfg.Streams = m.Topology().Shards(), g.member.streams
+	cfg.Shards, cfg.PeerListener = m.Topology().Shards(), g.member.peerListener
 	return nil
 }
 
@@ -214,11 +214,11 @@ func joinError(err error) error {
 func listenError(bind string, c *ClusterConfig, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("port %d is taken: give another one with --stream-port", c.StreamPort)
+		return fmt.Errorf("port %d is taken: give another one with --stream-port", c.PeerPort)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && bind == c.Host:
 		return fmt.Errorf("%s is no address of this machine: if others reach it at that one, give its own with --bind, or --bind 0.0.0.0", bind)
 	}
-	return fmt.Errorf("listen for other nodes on %s: %w", net.JoinHostPort(bind, strconv.Itoa(c.StreamPort)), err)
+	return fmt.Errorf("listen for other nodes on %s: %w", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)), err)
 }
 
 func isLoopback(host string) bool {
@@ -232,7 +232,7 @@ func (m *member) run() {
 	g.Server.Cluster = m
 	defer m.compare()
 	m.Run(cluster.Hooks{
-		Follow: g.Follow, Suspect: g.streams.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Answer,
+		Follow: g.Follow, Suspect: g.peers.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Answer,
 		Stall:     g.Server.Stall,
 		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
 		Settings: func(pairs []string) {
@@ -286,7 +286,7 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.g.Server.Stall().What
 	}
-	st.Judge(!m.g.Server.Fenced(), m.g.streams.Suspected)
+	st.Judge(!m.g.Server.Fenced(), m.g.peers.Suspected)
 	if !st.Quorum {
 		miss(st, m.Missing())
 	}
@@ -360,7 +360,7 @@ func (m *member) Rebalance(ctx context.Context) (int, error) { return m.Cluster.
 // Links implements session.Cluster.
 func (m *member) Links() []session.Link {
 	var links []session.Link
-	for _, l := range m.g.streams.Links() {
+	for _, l := range m.g.peers.Links() {
 		links = append(links, session.Link{
 			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
 		})

@@ -39,8 +39,8 @@ type movers struct {
 func newMovers(g *Gateway) *movers {
 	m := &movers{g: g, began: time.Now(), live: map[int]*mover{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	g.streams.Listen(topicMove, m.hear)
-	g.streams.OnOpen(m.linked)
+	g.peers.Listen(topicMove, m.hear)
+	g.peers.OnOpen(m.linked)
 	return m
 }
 

@@ -74,7 +74,7 @@ func (v *mover) step(l events) {
 		v.result(&l.results[i])
 	}
 	if s := v.source; s != nil {
-		if v.g.streams.Suspected(v.begun.To) {
+		if v.g.peers.Suspected(v.begun.To) {
 			v.carry(s.Suspected(v.now()))
 		}
 		v.carry(s.Tick(v.now(), int(v.handle.Engine.Behind.Load())))

@@ -91,7 +91,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 		Disk:    disk,
 		Catalog: g.member, Log: g.storage.log, Topology: g.Node.Env.Topology, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
-			return peer.DialLog(ctx, g.streams, m)
+			return peer.DialLog(ctx, g.peers, m)
 		},
 		Links: func() netloop.Driver {
 			if cfg.OwnProcs {
@@ -109,7 +109,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 		Load:      g.CommandCounter(),
 		Wake:      func(ctx context.Context) error { return g.Node.WakeLog(ctx, g.sagas) },
 		Outcomes:  func() []changelog.Saga { return g.sagas.Outcomes() },
-		Suspected: g.streams.Suspected,
+		Suspected: g.peers.Suspected,
 		Memory: partner.Memory{
 			Room:  func(n directory.Number) bool { return g.Server.HasMemory(n) },
 			Spare: func() int64 { return g.replicaHeadroom() },
@@ -118,7 +118,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 		Alone: func() bool {
 			d := g.Node.Env.Topology.Load()
 			for i := range d.Members {
-				if n := d.Members[i].Number; n != d.Self && g.streams.Reachable(n) {
+				if n := d.Members[i].Number; n != d.Self && g.peers.Reachable(n) {
 					return false
 				}
 			}

@@ -33,7 +33,7 @@ func (l *listeners) derivePorts(cfg *Config, needsSlotsPort bool) error {
 	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // Nobody needs to know the inner ports of an isolated node.
 		c := *cfg.Cluster // The caller's copy stays as it is.
 		cfg.Cluster = &c
-		ports["gossip-port"], ports["actor-port"], ports["stream-port"] = &c.GossipPort, &c.ActorPort, &c.StreamPort
+		ports["gossip-port"], ports["actor-port"], ports["stream-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
 	}
 	for _, flag := range cfg.DerivedPorts {
 		if ports[flag] == nil {

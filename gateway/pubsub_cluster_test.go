@@ -55,7 +55,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 			t.Fatal(err)
 		}
 		cfg := gateway.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.Loops, cfg.Streams, cfg.Portable = 0, shards, c.loops, l, portable
+		cfg.Port, cfg.Shards, cfg.Loops, cfg.PeerListener, cfg.Portable = 0, shards, c.loops, l, portable
 		cfg.Logger = slog.New(slog.DiscardHandler)
 		g, err := gateway.Start(cfg)
 		if err != nil {
@@ -68,7 +68,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, directory.Member{
 			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, StreamPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
+			ClientPort: g.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
 	c.follow(func(d *directory.Topology) { d.Members = c.members[:members] })
@@ -78,7 +78,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 			if n := g.Server.Stats.Recovered.Load(); n > 0 {
 				t.Errorf("node %d has survived %d panics", i+1, n)
 			}
-			if n := g.Server.Streams.Refused() - c.refused[i]; n > 0 {
+			if n := g.Server.PeerNet.Refused() - c.refused[i]; n > 0 {
 				t.Errorf("node %d has refused %d frames or streams", i+1, n)
 			}
 		}
@@ -109,14 +109,14 @@ func (c *choir) joined(members int) {
 		loops := c.loops
 		c.until(fmt.Sprintf("streams of node %d", i+1), func() bool {
 			up := 0
-			for _, l := range g.Server.Streams.Links() {
+			for _, l := range g.Server.PeerNet.Links() {
 				if l.Up {
 					up++
 				}
 			}
 			return up >= (members-1)*loops
 		})
-		c.refused[i] = g.Server.Streams.Refused()
+		c.refused[i] = g.Server.PeerNet.Refused()
 	}
 }
 
@@ -667,9 +667,9 @@ func TestLinksThatBreak(t *testing.T) {
 		for i := range 12 {
 			a := i % 3
 			b := directory.Number((i+1)%3 + 1)
-			c.nodes[a].Server.Streams.Suspect(b, true)
+			c.nodes[a].Server.PeerNet.Suspect(b, true)
 			churn.do(fmt.Sprintf("SUBSCRIBE churn%d", i), fmt.Sprintf("subscribe churn%d :%d", i, i+1))
-			c.nodes[a].Server.Streams.Suspect(b, false)
+			c.nodes[a].Server.PeerNet.Suspect(b, false)
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
@@ -726,7 +726,7 @@ func TestSubscriptionDoesNotWaitForSilentNode(t *testing.T) {
 	t.Cleanup(func() { silent.Close() })
 	third := directory.Member{
 		Number: 3, ID: fmt.Sprintf("%040d", 3), Name: "silent", Host: "127.0.0.1",
-		StreamPort: silent.Addr().(*net.TCPAddr).Port, Incarnation: 3,
+		PeerPort: silent.Addr().(*net.TCPAddr).Port, Incarnation: 3,
 	}
 	c.dir.Epoch++
 	c.dir.Members = append(slices.Clone(c.dir.Members), third)

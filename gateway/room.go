@@ -69,7 +69,7 @@ func (r *room) tell(g *Gateway, again bool) {
 	}
 	for i := range d.Members {
 		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != directory.Down {
-			g.streams.Tell(n, topicRoom, content)
+			g.peers.Tell(n, topicRoom, content)
 		}
 	}
 }

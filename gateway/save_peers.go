@@ -50,7 +50,7 @@ func (k *keeper) missing() (n int) {
 	d := k.g.Node.Env.Topology.Load()
 	for _, a := range d.Assignments {
 		m := d.Member(a.Primary)
-		if m == nil || m.State == directory.Down || a.Primary != d.Self && k.g.streams.Suspected(a.Primary) {
+		if m == nil || m.State == directory.Down || a.Primary != d.Self && k.g.peers.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -60,11 +60,11 @@ func (k *keeper) missing() (n int) {
 // askOthers sends a request to all other nodes that are not suspected to be down. It returns their responses, which are
 // nil for nodes that did not respond in time.
 func (k *keeper) askOthers(request byte) [][]byte {
-	others := slices.DeleteFunc(k.g.Server.Others(), k.g.streams.Suspected)
+	others := slices.DeleteFunc(k.g.Server.Others(), k.g.peers.Suspected)
 	responses := make([][]byte, len(others))
 	var asking sync.WaitGroup
 	for i, n := range others {
-		asking.Go(func() { responses[i], _ = peer.Await(k.ctx, k.g.streams, n, topicSave, []byte{request}) })
+		asking.Go(func() { responses[i], _ = peer.Await(k.ctx, k.g.peers, n, topicSave, []byte{request}) })
 	}
 	asking.Wait()
 	return responses

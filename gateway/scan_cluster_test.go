@@ -20,7 +20,7 @@ func TestScanIsSentWhole(t *testing.T) {
 		}
 		served := func() (n uint64) {
 			for _, g := range nodes {
-				n += g.Server.Streams.Served()
+				n += g.Server.PeerNet.Served()
 			}
 			return n
 		}

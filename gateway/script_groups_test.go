@@ -86,7 +86,7 @@ func TestScriptsShareASaga(t *testing.T) {
 	if _, err := pipe.Exec(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if orders := nodes[1].Server.Streams.Served(); orders > scripts/2 {
+	if orders := nodes[1].Server.PeerNet.Served(); orders > scripts/2 {
 		t.Errorf("%d orders for %d scripts", orders, scripts)
 	}
 }
@@ -111,7 +111,7 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 	}
 	all.Wait()
 	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
-	orders := nodes[1].Server.Streams.Served()
+	orders := nodes[1].Server.PeerNet.Served()
 	if t.Log(orders, " orders"); orders > workers*depth*rounds/3 {
 		t.Errorf("%d orders for %d moves", orders, workers*depth*rounds)
 	}

@@ -229,7 +229,7 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 		nodes[0].Follow(&d)
 	}
 	follow(func(d *directory.Topology) { // up, and nobody listens there
-		d.Members = append(d.Members, directory.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", StreamPort: 1, Incarnation: 1})
+		d.Members = append(d.Members, directory.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1})
 	})
 	const body = "return 1"
 	elsewhere := named(t, clients[1], "") // any of another node

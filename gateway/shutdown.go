@@ -123,7 +123,7 @@ func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 	c := *cfg.Cluster
 	d := g.member.Topology()
 	if me := d.Me(); me != nil {
-		c.StreamPort, c.GossipPort, c.ActorPort = me.StreamPort, me.GossipPort, me.ActorPort
+		c.PeerPort, c.GossipPort, c.ActorPort = me.PeerPort, me.GossipPort, me.ActorPort
 	}
 	c.Join = slices.Clone(c.Join)
 	for i := range d.Members {

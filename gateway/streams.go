@@ -14,13 +14,13 @@ import (
 )
 
 // StreamTLS is how the streams between nodes are encrypted.
-type StreamTLS struct {
+type PeerTLS struct {
 	Client func(host string) *tls.Config
 	Server *tls.Config
 }
 
 // openStreams makes the streams to other nodes, which are dialled once there are any.
-func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
+func (g *Gateway) initPeers(cfg *Config, riders peer.Riders) {
 	o := peer.Options{
 		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
 		Gate:  func(flags command.Flag) reply.Error { return g.Server.Scarce(flags) },
@@ -41,15 +41,15 @@ func (g *Gateway) openStreams(cfg *Config, riders peer.Riders) {
 	if cfg.Cluster != nil {
 		o.Secret = cfg.Cluster.Secret
 	}
-	if t := cfg.StreamTLS; t != nil {
+	if t := cfg.PeerTLS; t != nil {
 		o.Client, o.Server = t.Client, t.Server
 	}
-	g.streams = peer.New(o)
-	g.Server.AttachStreams(g.streams)
+	g.peers = peer.New(o)
+	g.Server.AttachPeerNet(g.peers)
 	g.movers = newMovers(g)
-	g.streams.Listen(topicSave, g.keeper.hear)
-	g.streams.Listen(topicRoom, g.memoryListener())
-	g.sagas.SetPeers(g.streams)
+	g.peers.Listen(topicSave, g.keeper.hear)
+	g.peers.Listen(topicRoom, g.memoryListener())
+	g.sagas.SetPeers(g.peers)
 }
 
 // Follow makes the node follow a newer directory. Calls must not overlap.
@@ -62,7 +62,7 @@ func (g *Gateway) Follow(d *directory.Topology) {
 		g.storage.power.follow(before, d)
 		g.hub.Follow(d)
 		g.Server.Copies.Follow(d)
-		g.streams.Update(d)
+		g.peers.Update(d)
 		g.movers.follow(d)
 		g.Server.Relocated(before, d)
 		g.sagas.Stir()
@@ -74,16 +74,16 @@ func (g *Gateway) Follow(d *directory.Topology) {
 
 // Joined tells whether there is a stream to a member, or it is this node.
 func (g *Gateway) Joined(number directory.Number) bool {
-	return number == g.Node.Env.Topology.Load().Self || g.streams.Reachable(number)
+	return number == g.Node.Env.Topology.Load().Self || g.peers.Reachable(number)
 }
 
 // Load returns a function that tells how many commands the node has run, for clients of any node. Work in the background
 // makes pauses while that grows.
 func (g *Gateway) CommandCounter() func() uint64 {
 	return func() uint64 {
-		if g.streams == nil {
+		if g.peers == nil {
 			return g.Server.Stats.Commands.Load()
 		}
-		return g.Server.Stats.Commands.Load() + g.streams.Served()
+		return g.Server.Stats.Commands.Load() + g.peers.Served()
 	}
 }

@@ -65,7 +65,7 @@ type Member struct {
 	// Host is the address that others, clients too, reach it at.
 	Host string
 	// The ports of clients, gossip, control messages and streams of the data path.
-	ClientPort, GossipPort, ActorPort, StreamPort int
+	ClientPort, GossipPort, ActorPort, PeerPort int
 	Endpoints
 	// Incarnation is another at each start of its process: what was in memory of
 	// the last one is gone.

@@ -55,8 +55,8 @@ type Config struct {
 	ID          string
 	Incarnation uint64
 	// What else others are told.
-	ClientPort, ActorPort, StreamPort int
-	Zone                              string
+	ClientPort, ActorPort, PeerPort int
+	Zone                            string
 
 	// Isolated: this node joins nobody, and nobody joins it.
 	Isolated bool

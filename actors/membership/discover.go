@@ -138,7 +138,7 @@ func (l *lookout) known(port int) bool {
 	self := l.m.Self()
 	for _, m := range append(l.m.others(), self) {
 		here := m.Addr == self.Addr || net.ParseIP(m.Addr).IsLoopback()
-		if here && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.StreamPort, m.ClientPort}, port) {
+		if here && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.PeerPort, m.ClientPort}, port) {
 			return true
 		}
 	}

@@ -42,13 +42,13 @@ func TestReporter(t *testing.T) {
 }
 
 func TestParseMember(t *testing.T) {
-	c := Config{Name: "a", Cluster: "blue", ID: id("a"), Incarnation: 1 << 63, ClientPort: 1, ActorPort: 2, StreamPort: 65535, Zone: "n"}
+	c := Config{Name: "a", Cluster: "blue", ID: id("a"), Incarnation: 1 << 63, ClientPort: 1, ActorPort: 2, PeerPort: 65535, Zone: "n"}
 	good := func() serf.Member {
 		return serf.Member{Name: "a", Addr: net.IPv4(10, 0, 0, 1), Port: 7946, Tags: c.tags(id("b"), Recovery{2, id("e")}), Status: serf.StatusLeaving}
 	}
 	s := good()
 	m, err := parseMember(&s)
-	want := Member{Name: "a", ID: id("a"), Addr: "10.0.0.1", GossipPort: 7946, ClientPort: 1, ActorPort: 2, StreamPort: 65535,
+	want := Member{Name: "a", ID: id("a"), Addr: "10.0.0.1", GossipPort: 7946, ClientPort: 1, ActorPort: 2, PeerPort: 65535,
 		Zone: "n", Cluster: "blue", ClusterID: id("b"), Incarnation: 1 << 63,
 		Recovery: Recovery{2, id("e")}}
 	if err != nil || m != want {

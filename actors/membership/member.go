@@ -31,16 +31,16 @@ func (s Status) String() string { return statusNames[s] }
 type Member struct {
 	Name, ID string
 	// Addr is an IP address.
-	Addr                                          string
-	GossipPort, ActorPort, StreamPort, ClientPort int
-	DiscoveryPort                                 int // 0 if the node listens only on its gossip port
-	Zone                                          string
-	Cluster, ClusterID                            string
-	Recovery                                      Recovery
-	Incarnation                                   uint64
-	Isolated                                      bool
-	Witness                                       bool // it founds no cluster
-	Status                                        Status
+	Addr                                        string
+	GossipPort, ActorPort, PeerPort, ClientPort int
+	DiscoveryPort                               int // 0 if the node listens only on its gossip port
+	Zone                                        string
+	Cluster, ClusterID                          string
+	Recovery                                    Recovery
+	Incarnation                                 uint64
+	Isolated                                    bool
+	Witness                                     bool // it founds no cluster
+	Status                                      Status
 }
 
 // Recovery describes the new cluster with which the rest of a cluster goes on that has lost most of its nodes. Gossip
@@ -75,7 +75,7 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 	tags := map[string]string{
 		tagVersion: wireVersion, tagCluster: c.Cluster, tagClusterID: clusterID, tagID: c.ID,
 		tagIncarnation: strconv.FormatUint(c.Incarnation, 36),
-		tagPorts:       fmt.Sprintf("%d,%d,%d", c.ClientPort, c.ActorPort, c.StreamPort),
+		tagPorts:       fmt.Sprintf("%d,%d,%d", c.ClientPort, c.ActorPort, c.PeerPort),
 		tagZone:        c.Zone,
 	}
 	if c.Isolated {
@@ -125,7 +125,7 @@ func parseMember(s *serf.Member) (Member, error) {
 	if len(ports) != 3 {
 		return bad("its ports")
 	}
-	for i, to := range []*int{&m.ClientPort, &m.ActorPort, &m.StreamPort} {
+	for i, to := range []*int{&m.ClientPort, &m.ActorPort, &m.PeerPort} {
 		port, err := strconv.ParseUint(ports[i], 10, 16)
 		if err != nil {
 			return bad("its ports")

@@ -48,7 +48,7 @@ func config(t *testing.T, base int, name string) Config {
 	t.Helper()
 	return Config{
 		Name: name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
-		ClientPort: 6380, ActorPort: 7950, StreamPort: 7960, Zone: "north", Secret: testSecret,
+		ClientPort: 6380, ActorPort: 7950, PeerPort: 7960, Zone: "north", Secret: testSecret,
 		Timing: Timing{Rejoin: 300 * time.Millisecond, Patience: 500 * time.Millisecond},
 	}
 }
@@ -171,7 +171,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 			until(t, m, other.conf.Name, alive(other))
 		}
 	}
-	want := Member{Name: "b", ID: id("62"), Addr: "127.0.0.1", GossipPort: b.port, ActorPort: 7950, StreamPort: 7960,
+	want := Member{Name: "b", ID: id("62"), Addr: "127.0.0.1", GossipPort: b.port, ActorPort: 7950, PeerPort: 7960,
 		ClientPort: 6380, Zone: "north", Cluster: "test", ClusterID: id("c"), Incarnation: 1}
 	if got := d.Members()[1]; got != want {
 		t.Errorf("c sees b as %+v, want %+v", got, want)

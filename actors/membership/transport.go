@@ -137,7 +137,7 @@ func (t *transport) admit(c net.Conn) {
 		return
 	}
 	select {
-	case t.streams <- &stream{Conn: c, open: &t.open}:
+	case t.streams <- &countedConn{Conn: c, open: &t.open}:
 	case <-t.ctx.Done():
 		_ = c.Close()
 	}
@@ -193,13 +193,13 @@ func (t *transport) abandon() {
 }
 
 // stream gives its place back when it is closed.
-type stream struct {
+type countedConn struct {
 	net.Conn
 	open   *atomic.Int32
 	closed atomic.Bool
 }
 
-func (s *stream) Close() error {
+func (s *countedConn) Close() error {
 	if !s.closed.Swap(true) {
 		s.open.Add(-1)
 	}

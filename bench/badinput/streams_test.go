@@ -67,7 +67,7 @@ func startStreams(t *testing.T) *streams {
 		}
 		return s.status.Nodes[0].Shards > 0 && s.status.Nodes[1].Shards > 0
 	})
-	s.port = s.status.Node(s.status.Self).StreamPort
+	s.port = s.status.Node(s.status.Self).PeerPort
 	s.table = tableOf(t)
 	n.rss = n.resident(t)
 	return s

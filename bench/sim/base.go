@@ -150,7 +150,7 @@ type links struct{ p *process }
 // what is known at once comes back.
 func (l links) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
 	p := l.p
-	s := p.stream(to)
+	s := p.connTo(to)
 	if s == nil || p.dead {
 		return false
 	}
@@ -162,7 +162,7 @@ func (l links) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
 }
 
 // post sends a frame on a stream that this process has opened, once its log is safe. take runs at the other end, when that reads it.
-func (l links) post(s *stream, size int, take func()) {
+func (l links) post(s *peerConn, size int, take func()) {
 	p := l.p
 	s.gated += size
 	p.gate(p.last(), func() {
@@ -172,7 +172,7 @@ func (l links) post(s *stream, size int, take func()) {
 }
 
 // arrived takes an order at the other end of a stream.
-func (l links) arrived(s *stream, b []byte) {
+func (l links) arrived(s *peerConn, b []byte) {
 	p := l.p
 	parsed, err := wire.ParseSagaRequest(slices.Clone(b), p.env.Table)
 	if err != nil {
@@ -214,7 +214,7 @@ func spoil(o *engine.SagaRequest) {
 
 // Answer implements coordinator.Peers.
 func (l links) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
-	s := l.p.stream(to)
+	s := l.p.connTo(to)
 	if s == nil {
 		return false
 	}
@@ -244,7 +244,7 @@ func (l links) Unwatch(to directory.Number, shard, db int, key []byte) bool {
 }
 
 func (l links) at(to directory.Number, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
-	s := l.p.stream(to)
+	s := l.p.connTo(to)
 	if s == nil {
 		return false
 	}
@@ -264,7 +264,7 @@ func (l links) at(to directory.Number, shard, db int, key []byte, f func(*engine
 func (l links) Suspected(to directory.Number) bool { return l.p.suspected[to] }
 
 // Reachable implements coordinator.Peers.
-func (l links) Reachable(to directory.Number) bool { return l.p.stream(to) != nil }
+func (l links) Reachable(to directory.Number) bool { return l.p.connTo(to) != nil }
 
 // Post implements coordinator.Driver.
 func (l links) Post(f func()) { l.p.after(l.p.w.delay(), func() { l.p.turn(f) }) }

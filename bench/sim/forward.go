@@ -93,7 +93,7 @@ func (f *forwarded) send() {
 		f.fail(errNodeDown)
 		return
 	}
-	s := p.stream(assigned.Primary)
+	s := p.connTo(assigned.Primary)
 	if s == nil || s.full() {
 		if s != nil {
 			p.w.Stats.Withheld++

@@ -111,7 +111,7 @@ func lentBy(d *directory.Topology, preferred directory.Number) (all []directory.
 func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 	d := p.env.Topology.Load()
 	for _, m := range d.Members {
-		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.stream(m.Number)
+		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		switch guest := m.State == directory.Up && len(lentBy(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.partners[i].guest && !guest:

@@ -81,7 +81,7 @@ func (m *move) tick(p *process) {
 // send brings the data to the target, or tries to.
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
-	s := p.stream(m.to)
+	s := p.connTo(m.to)
 	if s == nil || p.w.o.Whole && s.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return
 	}

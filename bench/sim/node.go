@@ -51,9 +51,9 @@ type process struct {
 	outlets    outlets
 
 	storage
-	shards  []*shardNode // nil: it was never here
-	streams []*stream    // by number, nil: none just now
-	moves   []*move      // by shard, of which it is the source
+	shards []*shardNode // nil: it was never here
+	peers  []*peerConn  // by number, nil: none just now
+	moves  []*move      // by shard, of which it is the source
 	reach
 }
 
@@ -73,10 +73,10 @@ func (n *node) start() {
 	n.started = w.now
 	p := &process{
 		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
-		shards:  make([]*shardNode, w.o.Setup.shards),
-		streams: make([]*stream, len(w.nodes)),
-		moves:   make([]*move, w.o.Setup.shards),
-		reach:   reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
+		shards: make([]*shardNode, w.o.Setup.shards),
+		peers:  make([]*peerConn, len(w.nodes)),
+		moves:  make([]*move, w.o.Setup.shards),
+		reach:  reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
 	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
 	p.env.Pulse.Fenced = func() bool { return !p.serving() }
@@ -135,7 +135,7 @@ func (n *node) crash(ms int64) {
 		if o.p != nil {
 			peer := o.p
 			n.w.after(n.w.between(0, 30), func() {
-				if s := peer.streams[n.number]; s != nil && s.to == p {
+				if s := peer.peers[n.number]; s != nil && s.to == p {
 					peer.broken(n.number, false)
 				}
 			})
@@ -301,7 +301,7 @@ func (p *process) applyAssignments(before, d *directory.Topology) {
 		}
 		p.followMove(i, &d.Assignments[i])
 	}
-	p.updateStreams(d)
+	p.updatePeers(d)
 	for _, c := range p.w.clients {
 		if c.at == p {
 			c.replaced(before, d)
@@ -319,7 +319,7 @@ func (p *process) shard(i int) *shardNode {
 
 // stream is a connection to a process of another node, over which everything of the
 // data path goes. It breaks, and is dialled again.
-type stream struct {
+type peerConn struct {
 	to     *process
 	asked  map[*forwarded]bool // requests that have no answer yet
 	order  []*forwarded
@@ -328,8 +328,8 @@ type stream struct {
 }
 
 // stream returns what leads to a node just now, nil if there is nothing.
-func (p *process) stream(to directory.Number) *stream {
-	if s := p.streams[to]; s != nil && !s.to.dead {
+func (p *process) connTo(to directory.Number) *peerConn {
+	if s := p.peers[to]; s != nil && !s.to.dead {
 		return s
 	}
 	return nil
@@ -337,7 +337,7 @@ func (p *process) stream(to directory.Number) *stream {
 
 // broken ends the stream to a node. What was asked of it has an unknown outcome.
 func (p *process) broken(to directory.Number, suspected bool) {
-	s := p.streams[to]
+	s := p.peers[to]
 	if p.dead {
 		return
 	}
@@ -345,7 +345,7 @@ func (p *process) broken(to directory.Number, suspected bool) {
 	if s == nil {
 		return
 	}
-	p.streams[to], p.lost[to] = nil, p.w.now
+	p.peers[to], p.lost[to] = nil, p.w.now
 	p.w.trace("node %d: the stream to %d is broken", p.number, to)
 	for _, f := range s.order {
 		if s.asked[f] {
@@ -357,13 +357,13 @@ func (p *process) broken(to directory.Number, suspected bool) {
 
 // updateStreams drops the streams to nodes that are down or have another process,
 // and dials the others.
-func (p *process) updateStreams(d *directory.Topology) {
+func (p *process) updatePeers(d *directory.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Number == p.number {
 			continue
 		}
-		if s := p.streams[m.Number]; s != nil && (m.State == directory.Down || s.to.incarnation != m.Incarnation) {
+		if s := p.peers[m.Number]; s != nil && (m.State == directory.Down || s.to.incarnation != m.Incarnation) {
 			p.broken(m.Number, false)
 		}
 		if m.State == directory.Down {
@@ -378,7 +378,7 @@ func (p *process) updateStreams(d *directory.Topology) {
 // connect opens a stream at once.
 func (p *process) connect(to *process) {
 	p.suspected[to.number] = false
-	p.streams[to.number] = &stream{to: to, asked: map[*forwarded]bool{}, served: newOutlet(to, true)}
+	p.peers[to.number] = &peerConn{to: to, asked: map[*forwarded]bool{}, served: newOutlet(to, true)}
 }
 
 // dial tries to open a stream, again and again while the directory says that the node
@@ -386,7 +386,7 @@ func (p *process) connect(to *process) {
 func (p *process) dial(to directory.Number) {
 	p.after(p.w.between(5, 300), func() {
 		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p
-		if p.streams[to] != nil || m == nil || m.State == directory.Down {
+		if p.peers[to] != nil || m == nil || m.State == directory.Down {
 			return
 		}
 		if other == nil || other.incarnation != m.Incarnation || p.w.now < other.node.pausedUntil ||

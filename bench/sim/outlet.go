@@ -84,7 +84,7 @@ func (o *outlet) read(size int, take func()) {
 	}
 	s := &o.p.w.Stats
 	if o.apart {
-		s.StreamsStopped++
+		s.PeersStopped++
 	} else {
 		s.ClientsStopped++
 	}
@@ -149,7 +149,7 @@ func (all *outlets) waits() bool {
 }
 
 // full tells whether a peer is too slow to get more commands. Sockets hold nothing here.
-func (s *stream) full() bool {
+func (s *peerConn) full() bool {
 	if s.served == nil {
 		return false
 	}

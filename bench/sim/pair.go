@@ -10,7 +10,7 @@ type reach struct {
 
 // Unreached implements coordinator.Peers.
 func (l links) Unreached(to directory.Number) int64 {
-	if l.p.streams[to] != nil || l.p.lost[to] == 0 {
+	if l.p.peers[to] != nil || l.p.lost[to] == 0 {
 		return 0
 	}
 	return l.p.w.now - l.p.lost[to]

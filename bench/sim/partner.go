@@ -60,7 +60,7 @@ func (p *process) tickReplication() {
 	wanted, ready := placement.Replicas(d.Members, p.number, d.ReplicationFactor-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
-		at, to := directory.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.stream(n)
+		at, to := directory.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.connTo(n)
 		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
 		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
 			p.partners = append(p.partners, newReplicaSender(p, at, to.to))

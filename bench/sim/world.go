@@ -177,7 +177,7 @@ type Troubles struct {
 }
 
 // Pressure counts inputs of clients and of streams that were not read at once; of those, for which limit; and commands that were not forwarded for a full stream.
-type Pressure struct{ ClientsStopped, StreamsStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
+type Pressure struct{ ClientsStopped, PeersStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
 
 // Membership counts what befalls the members of whole worlds.
 type Membership struct {
@@ -373,7 +373,7 @@ func (w *World) agreed() bool {
 			return false
 		}
 		for _, o := range w.nodes[1:] {
-			if o != n && n.p.stream(o.number) == nil {
+			if o != n && n.p.connTo(o.number) == nil {
 				return false
 			}
 		}

@@ -48,7 +48,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (--port + 1567, so 7946)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (--port + 2230, so 8609)")
-	f.IntVar(&m.StreamPort, "stream-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
+	f.IntVar(&m.PeerPort, "stream-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
 	under(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "stream-port")
 
 	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret that all nodes of the cluster share\n"+
@@ -111,7 +111,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 			return fmt.Errorf("--tls-cert, --tls-key, --tls-ca: %w", err)
 		}
 		c.TLS.Name = m.tlsName
-		cfg.StreamTLS = &gateway.StreamTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
+		cfg.PeerTLS = &gateway.PeerTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && !m.insecure && c.TLS == nil {

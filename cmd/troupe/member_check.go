@@ -42,7 +42,7 @@ func (m *memberFlags) check() error {
 	for _, p := range []struct {
 		flag string
 		port int
-	}{{"gossip-port", m.GossipPort}, {"actor-port", m.ActorPort}, {"stream-port", m.StreamPort}} {
+	}{{"gossip-port", m.GossipPort}, {"actor-port", m.ActorPort}, {"stream-port", m.PeerPort}} {
 		if p.port < 0 || p.port > 65535 {
 			return fmt.Errorf("--%s %d: a port is a number from 1 to 65535, or 0 for one that is free", p.flag, p.port)
 		}

@@ -33,7 +33,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 			past: slices.Repeat([]uint64{math.MaxUint64}, pastIncarnations),
 			Member: directory.Member{
 				Number: directory.Number(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
-				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, StreamPort: 65535, Incarnation: math.MaxUint64,
+				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, PeerPort: 65535, Incarnation: math.MaxUint64,
 				Endpoints: directory.Endpoints{SlotsPort: 65535, Announced: directory.Announced{
 					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, SlotsPort: 65535, TLSPort: 65535,
 				}},

@@ -18,14 +18,14 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 	m = Member{RaftID: e.GetRaftId(), Member: directory.Member{
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
-		ActorPort: int(e.GetActorPort()), StreamPort: int(e.GetStreamPort()),
+		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetStreamPort()),
 		Endpoints:   directory.Endpoints{SlotsPort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
 		Incarnation: e.GetIncarnation(), Standing: directory.Standing{Since: at},
 		Abilities: directory.Abilities{Commands: string(e.GetCommands()), Disk: e.GetDisk(), Witness: e.GetWitness()},
 	}}
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
-	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.StreamPort, m.SlotsPort, m.ConsolePort} {
+	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.PeerPort, m.SlotsPort, m.ConsolePort} {
 		ok = ok && port >= 0 && port <= 1<<16-1
 	}
 	return m, ok

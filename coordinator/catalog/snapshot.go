@@ -44,7 +44,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 	e := &troupev1.CatalogMember{
 		Id: []byte(m.ID), Name: []byte(m.Name), Zone: []byte(m.Zone), Host: []byte(m.Host),
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
-		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.StreamPort), SlotsPort: uint32(m.SlotsPort),
+		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.SlotsPort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),

@@ -21,7 +21,7 @@ func id(letter string) string { return strings.Repeat(letter, 40) }
 func someone(letter string, incarnation, raft uint64) Member {
 	return Member{RaftID: raft, Member: directory.Member{
 		ID: id(letter), Name: "node-" + letter, Zone: "z", Host: "h" + letter, ClientPort: 1, GossipPort: 2,
-		ActorPort: 3, StreamPort: 4, Endpoints: directory.Endpoints{SlotsPort: 5}, Incarnation: incarnation,
+		ActorPort: 3, PeerPort: 4, Endpoints: directory.Endpoints{SlotsPort: 5}, Incarnation: incarnation,
 	}}
 }
 

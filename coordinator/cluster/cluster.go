@@ -254,7 +254,7 @@ func (c *Cluster) me() catalog.Member {
 	return catalog.Member{RaftID: c.id.RaftID, Member: directory.Member{
 		ID: c.id.ID, Name: c.o.Name, Zone: c.o.Zone, Host: c.o.Host, Incarnation: c.incarnation, Abilities: can,
 		ClientPort: c.o.ClientPort, Endpoints: c.o.Endpoints, GossipPort: c.membership.Self().GossipPort,
-		ActorPort: c.transport.Port(), StreamPort: c.o.StreamPort,
+		ActorPort: c.transport.Port(), PeerPort: c.o.PeerPort,
 	}}
 }
 

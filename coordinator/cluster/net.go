@@ -83,7 +83,7 @@ func (c *Cluster) startMembership() error {
 		Name: c.o.Name, Bind: c.o.Bind, Port: c.o.GossipPort, BasePort: c.o.basePort, Advertise: c.o.Host,
 		Discoverable: c.o.Discoverable, Secret: c.o.Secret,
 		Cluster: c.o.Cluster, ClusterID: origin, ID: c.id.ID, Incarnation: c.incarnation,
-		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), StreamPort: c.o.StreamPort, Zone: c.o.Zone, Witness: c.o.Witness, Isolated: c.o.Isolated,
+		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), PeerPort: c.o.PeerPort, Zone: c.o.Zone, Witness: c.o.Witness, Isolated: c.o.Isolated,
 		Logger: c.o.Logger, OnChange: func(all []membership.Member) {
 			c.nodes.update(all)
 			c.store.stir()

@@ -28,7 +28,7 @@ type Options struct {
 	Bind, Host string
 	// The node listens on ClientPort, SlotsPort and StreamPort already. For the others, 0 is the next free port
 	// from the usual one on.
-	ClientPort, StreamPort, GossipPort, ActorPort int
+	ClientPort, PeerPort, GossipPort, ActorPort int
 	directory.Endpoints
 	// Commands has the numbers of the commands that the node knows, see command.Table.Numbers.
 	Commands string

@@ -181,7 +181,7 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 
 // unreachable tells whether another member does not answer, whatever the catalog says.
 func unreachable(srv *session.Server, m *directory.Member) bool {
-	return srv.Streams != nil && m.Number != srv.Env.Topology.Load().Self && srv.Streams.Suspected(m.Number)
+	return srv.PeerNet != nil && m.Number != srv.Env.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
 }
 
 // clusterNodes shows a shard that moves at the node that serves it: there is

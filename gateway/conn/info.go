@@ -208,7 +208,7 @@ func lostShards(srv *session.Server) map[int]bool {
 	d := srv.Env.Topology.Load()
 	for i := range d.Assignments {
 		primary := d.Assignments[i].Primary
-		if m := d.Member(primary); m == nil || m.State == directory.Down || primary != d.Self && srv.Streams.Suspected(primary) {
+		if m := d.Member(primary); m == nil || m.State == directory.Down || primary != d.Self && srv.PeerNet.Suspected(primary) {
 			lost[i] = true
 		}
 	}

@@ -184,7 +184,7 @@ func clusterSection(w *report) {
 	}
 	w.fields(
 		"cluster_enabled", clusterEnabled, "troupe_slots_port", w.srv.Ports.Slots.Number,
-		"troupe_stream_port_refused", w.srv.Streams.Refused(),
+		"troupe_stream_port_refused", w.srv.PeerNet.Refused(),
 		"troupe_gossip_port_refused", away.GossipNodes, "troupe_gossip_port_bad_input", away.GossipInput,
 		"troupe_actor_port_refused", away.Control, "troupe_actor_messages_dropped", away.ControlLost,
 	)

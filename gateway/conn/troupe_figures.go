@@ -158,8 +158,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 func unreached(srv *session.Server) map[int]int64 {
 	d, all := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.Streams != nil {
-			if ms := srv.Streams.Unreached(m.Number); ms > 0 {
+		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.PeerNet != nil {
+			if ms := srv.PeerNet.Unreached(m.Number); ms > 0 {
 				all[int(m.Number)] = ms
 			}
 		}

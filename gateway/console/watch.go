@@ -135,7 +135,7 @@ func (w *watcher) cutOff() (nodes []directory.Number) {
 	defer w.mu.Unlock()
 	d := w.srv.Env.Topology.Load()
 	for n, t := range w.told {
-		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.Streams.Reachable(n) {
+		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.PeerNet.Reachable(n) {
 			nodes = append(nodes, n)
 		}
 	}

@@ -48,7 +48,7 @@ func (im *Importer) ask(what string) (Status, error) {
 
 func (im *Importer) askNode(ctx context.Context, node directory.Number, q question) (Status, error) {
 	text, _ := json.Marshal(q) // of strings
-	text, err := peer.Await(ctx, im.Server.Streams, node, topic, text)
+	text, err := peer.Await(ctx, im.Server.PeerNet, node, topic, text)
 	if err != nil && q.What == askSwitch {
 		return Status{}, fmt.Errorf("the switch may or may not happen, as %w: `troupe import status` tells", err)
 	}

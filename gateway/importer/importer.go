@@ -56,7 +56,7 @@ type Importer struct {
 func New(n Node) *Importer {
 	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
-	n.Server.Streams.Listen(topic, im.hear)
+	n.Server.PeerNet.Listen(topic, im.hear)
 	n.Server.Importer = im
 	return im
 }

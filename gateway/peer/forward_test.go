@@ -239,7 +239,7 @@ func (p *puppet) stream() *raw {
 func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *directory.Topology) {
 	t.Helper()
 	n, p, d := start(t, o), newPuppet(t), plan(2)
-	d.Members[1].StreamPort = p.l.Addr().(*net.TCPAddr).Port
+	d.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
 	n.follow(d, 1)
 	r := p.stream()
 	n.joined(d)

@@ -26,13 +26,13 @@ type Asker interface {
 
 // Loop is the streams of one event loop. It belongs to the loop's goroutine.
 type Loop struct {
-	net     *Net
-	streams map[directory.Number]*stream
-	dirty   []*stream // those with frames to be sent
+	net   *Net
+	conns map[directory.Number]*outboundConn
+	dirty []*outboundConn // those with frames to be sent
 	// dirtyOld is dirty's memory of the last turn, for the next one.
-	dirtyOld []*stream
+	dirtyOld []*outboundConn
 	emit     []Emitter
-	pins     map[*stream]*pin // of requests over streams of other loops
+	pins     map[*outboundConn]*pin // of requests over streams of other loops
 
 	lane uint64 // of its messages, 0: it has none of its own
 	ways map[directory.Number]*way
@@ -55,8 +55,8 @@ func (n *Net) NewLoop() *Loop {
 
 // stream returns the loop's stream to a peer, nil if there is none. Loops of single connections share all
 // streams.
-func (l *Loop) stream(to directory.Number) *stream {
-	if s := l.streams[to]; s != nil {
+func (l *Loop) connTo(to directory.Number) *outboundConn {
+	if s := l.conns[to]; s != nil {
 		return s
 	}
 	if l.net.shared {
@@ -78,7 +78,7 @@ func (l *Loop) Call(to directory.Number, r *wire.Request, conn *netloop.Conn, as
 }
 
 func (l *Loop) sendRequest(k kind, to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
-	s := l.stream(to)
+	s := l.connTo(to)
 	switch {
 	case s == nil:
 		return false
@@ -94,7 +94,7 @@ func (l *Loop) sendRequest(k kind, to directory.Number, r *wire.Request, conn *n
 }
 
 // leave posts a request to the loop of its stream.
-func (l *Loop) leave(s *stream, request message, asker foreign) bool {
+func (l *Loop) leave(s *outboundConn, request message, asker foreign) bool {
 	if s.behind() {
 		return false
 	}
@@ -102,7 +102,7 @@ func (l *Loop) leave(s *stream, request message, asker foreign) bool {
 	if l.net.shared {
 		p := l.pins[s]
 		if p == nil {
-			p = &pin{loop: l, stream: s, generation: request.generation}
+			p = &pin{loop: l, conn: s, generation: request.generation}
 			l.pins[s] = p
 		}
 		request.generation, asker.pin = p.generation, p
@@ -121,7 +121,7 @@ func (l *Loop) leave(s *stream, request message, asker foreign) bool {
 // sends in between must have the old generation, or they would overtake the refused one.
 type pin struct {
 	loop       *Loop
-	stream     *stream
+	conn       *outboundConn
 	generation uint64
 	flying     int
 }
@@ -137,7 +137,7 @@ type foreign struct {
 func (f foreign) landed() {
 	if p := f.pin; p != nil {
 		if p.flying--; p.flying == 0 {
-			delete(p.loop.pins, p.stream)
+			delete(p.loop.pins, p.conn)
 		}
 	}
 }
@@ -171,7 +171,7 @@ func (f foreign) Unknown(ticket uint64, request []byte) {
 }
 
 func newLoop(n *Net) *Loop {
-	return &Loop{net: n, streams: map[directory.Number]*stream{}, ways: map[directory.Number]*way{}, pins: map[*stream]*pin{}}
+	return &Loop{net: n, conns: map[directory.Number]*outboundConn{}, ways: map[directory.Number]*way{}, pins: map[*outboundConn]*pin{}}
 }
 
 // EmitLater makes the loop call e at the end of this turn.

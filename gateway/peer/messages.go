@@ -40,8 +40,8 @@ const laneBits = 10
 
 // way is the stream for a loop's messages to one peer.
 type way struct {
-	stream *stream
-	last   uint64 // number of the last message
+	conn *outboundConn
+	last uint64 // number of the last message
 }
 
 // Tell sends a message, which may be lost. The messages of one loop arrive in order and, on the loop's own
@@ -71,12 +71,12 @@ func (l *Loop) tell(to directory.Number, t Topic, head, rest []byte) bool {
 		w = &way{}
 		l.ways[to] = w
 	}
-	if w.stream == nil || w.stream.ended() {
-		if w.stream = l.streams[to]; w.stream == nil {
-			w.stream = l.net.any(to, 0)
+	if w.conn == nil || w.conn.ended() {
+		if w.conn = l.conns[to]; w.conn == nil {
+			w.conn = l.net.any(to, 0)
 		}
 	}
-	s, id := w.stream, (w.last+1)<<laneBits|l.lane
+	s, id := w.conn, (w.last+1)<<laneBits|l.lane
 	switch {
 	case s == nil:
 		return false
@@ -96,7 +96,7 @@ func (l *Loop) tell(to directory.Number, t Topic, head, rest []byte) bool {
 }
 
 // ended tells whether the stream has broken. It may be called from any goroutine.
-func (s *stream) ended() bool {
+func (s *outboundConn) ended() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.over

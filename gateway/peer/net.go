@@ -78,7 +78,7 @@ type Net struct {
 
 	mu      sync.Mutex
 	dialled map[directory.Number]*dialled
-	ready   [directory.MaxMembers + 1]atomic.Pointer[[]*stream]
+	ready   [directory.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
 
 	reach
 
@@ -130,7 +130,7 @@ func (n *Net) refuse(remote string, why error) {
 }
 
 // any returns one of the streams to a peer, nil if there is none.
-func (n *Net) any(to directory.Number, spread uint64) *stream {
+func (n *Net) any(to directory.Number, spread uint64) *outboundConn {
 	list := n.ready[to].Load()
 	if list == nil || len(*list) == 0 {
 		return nil
@@ -140,30 +140,30 @@ func (n *Net) any(to directory.Number, spread uint64) *stream {
 
 // opened adds a stream to the list, broken removes one. opened is false if the peer was dropped meanwhile: then ctx
 // has ended, under n.mu.
-func (n *Net) opened(ctx context.Context, s *stream) bool {
+func (n *Net) opened(ctx context.Context, s *outboundConn) bool {
 	n.mu.Lock()
 	if ctx.Err() != nil {
 		n.mu.Unlock()
 		return false
 	}
-	list := []*stream{s}
+	list := []*outboundConn{s}
 	if was := n.ready[s.to].Load(); was != nil {
 		list = append(list, *was...)
 	}
 	n.ready[s.to].Store(&list)
 	n.lost[s.to].Store(nil)
 	n.mu.Unlock()
-	s.loop.streams[s.to] = s
+	s.loop.conns[s.to] = s
 	if n.messages.onOpen != nil && len(list) == 1 {
 		n.messages.onOpen(s.to)
 	}
 	return true
 }
 
-func (n *Net) broken(s *stream) {
+func (n *Net) broken(s *outboundConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var list []*stream
+	var list []*outboundConn
 	for _, o := range *n.ready[s.to].Load() {
 		if o != s {
 			list = append(list, o)
@@ -304,7 +304,7 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 	}
 	over = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *netloop.Conn, worker any) netloop.Session {
-		s := &stream{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
+		s := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
 		if c.Apart = true; !n.opened(ctx, s) {
 			return nil
 		}
@@ -318,7 +318,7 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 // greeted returns a connection to a member that has welcomed this node.
 func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: helloPatience}
-	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.StreamPort)))
+	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
 	if err != nil {
 		return nil, err
 	}
@@ -351,12 +351,12 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 
 // closing is a stream that tells of its end.
 type closing struct {
-	*stream
+	*outboundConn
 	over chan struct{}
 }
 
 // Closed implements netloop.Session.
 func (c closing) Closed() {
-	c.stream.Closed()
+	c.outboundConn.Closed()
 	close(c.over)
 }

@@ -20,7 +20,7 @@ func replace(t *testing.T, nodes []*node, d *directory.Topology, number director
 	n := start(t, o)
 	next := changed(d, func(d *directory.Topology) {
 		m := d.Member(number)
-		m.Incarnation, m.StreamPort = m.Incarnation+1000, n.addr.Port
+		m.Incarnation, m.PeerPort = m.Incarnation+1000, n.addr.Port
 		for i := range d.Assignments {
 			if d.Assignments[i].Primary == number {
 				d.Assignments[i].Epoch = 5 // as do asks for
@@ -246,7 +246,7 @@ func TestQuestionsEndOnce(t *testing.T) {
 		t.Fatalf("kind %d, %q", f.kind, f.content)
 	}
 	r.send(encode(kindTold, f.id+1, []byte("of another question")))
-	other := &stream{net: n.net}
+	other := &outboundConn{net: n.net}
 	n.net.told(other, f.id, []byte("by another peer"))
 	if len(asked) > 0 {
 		t.Error("answered by somebody else")
@@ -336,7 +336,7 @@ func TestStreamThatComesTooLate(t *testing.T) {
 	n := start(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if s := (&stream{net: n.net, loop: n.loop, to: 2}); n.net.opened(ctx, s) || n.net.Reachable(2) || n.loop.streams[2] != nil {
+	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.opened(ctx, s) || n.net.Reachable(2) || n.loop.conns[2] != nil {
 		t.Error("it is kept")
 	}
 }
@@ -362,7 +362,7 @@ func TestStopLeavesNothing(t *testing.T) {
 				n.follow(changed(d, func(d *directory.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := d.Members[1]
-						m.Number, m.ID, m.StreamPort = directory.Number(3+i), fmt.Sprint(i), port
+						m.Number, m.ID, m.PeerPort = directory.Number(3+i), fmt.Sprint(i), port
 						d.Members = append(d.Members, m)
 					}
 				}), 1)

@@ -9,7 +9,7 @@ import (
 // Order sends an order to a saga's participant at another node on the loop's own stream, so that
 // it goes out with what else the turn has gathered; false if there is none.
 func (l *Loop) SendSagaRequest(to directory.Number, o *engine.SagaRequest) bool {
-	s := l.stream(to)
+	s := l.connTo(to)
 	switch {
 	case s == nil:
 		return false

@@ -7,7 +7,7 @@ import (
 )
 
 // renew makes room for the next frames, once all were sent.
-func (s *stream) renew() {
+func (s *outboundConn) renew() {
 	if s.sent = 0; !s.torn && s.net.env.Topology.Load().ReplicationFactor > 1 {
 		s.out = s.flown.keep(s.out, &s.asked)
 	}
@@ -18,7 +18,7 @@ func (s *stream) renew() {
 
 // again returns those of the requests without a reply that can be asked again, by their identities, as they only read. A later
 // write of the same client to the same slot may have been carried out, which the read must not see.
-func (s *stream) again(list []open) map[uint64][]byte {
+func (s *outboundConn) again(list []open) map[uint64][]byte {
 	if !s.torn && len(s.out) > 0 {
 		s.flown.batches = append(s.flown.batches, batch{frames: s.out})
 	}
@@ -54,7 +54,7 @@ func (s *stream) again(list []open) map[uint64][]byte {
 }
 
 // finish ends a frame in s.out that is no client's command, and makes the loop send it.
-func (s *stream) finish(start int) {
+func (s *outboundConn) finish(start int) {
 	s.out = seal(s.out, start)
 	s.markDirty()
 	log := s.conn.Log()
@@ -68,7 +68,7 @@ func (s *stream) finish(start int) {
 }
 
 // letGo adds to s.out the frames that may leave by now.
-func (s *stream) letGo() {
+func (s *outboundConn) letGo() {
 	if s.gated.Empty() {
 		return
 	}

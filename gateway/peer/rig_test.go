@@ -262,7 +262,7 @@ func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) 
 	for i := range count {
 		n := start(t, o)
 		nodes = append(nodes, n)
-		d.Members[i].StreamPort = n.addr.Port
+		d.Members[i].PeerPort = n.addr.Port
 	}
 	for i, n := range nodes {
 		n.follow(d, directory.Number(i+1))

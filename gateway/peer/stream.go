@@ -23,7 +23,7 @@ const (
 
 // stream is a connection to a peer that this node has dialled. It is a
 // netloop.Session.
-type stream struct {
+type outboundConn struct {
 	net  *Net
 	loop *Loop
 	to   directory.Number
@@ -67,36 +67,36 @@ type message struct {
 }
 
 // full tells whether the peer is too slow to get more requests.
-func (s *stream) full() bool {
+func (s *outboundConn) full() bool {
 	return s.unsent() > softStream || s.asked.len() >= maxAsked
 }
 
 // unsent returns how many bytes wait for the socket.
-func (s *stream) unsent() int {
+func (s *outboundConn) unsent() int {
 	return len(s.out) - s.sent + s.gated.Len() + int(s.conn.Unsent())
 }
 
 // behind is full for other goroutines.
-func (s *stream) behind() bool {
+func (s *outboundConn) behind() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bytes+int(s.waiting.Load()+s.conn.Unsent()) > softStream || len(s.posted)+int(s.open.Load()) >= maxAsked
 }
 
 // announce updates what other goroutines know of the stream.
-func (s *stream) announce() {
+func (s *outboundConn) announce() {
 	s.open.Store(int64(s.asked.len()))
 	s.waiting.Store(int64(len(s.out) - s.sent + s.gated.Len()))
 }
 
 // ask begins the frame of a request or a call.
-func (s *stream) beginRequest(k kind, asker Asker, ticket, generation uint64) (out []byte, start int) {
+func (s *outboundConn) beginRequest(k kind, asker Asker, ticket, generation uint64) (out []byte, start int) {
 	out, start = begin(s.out, k, s.asked.add(asker, ticket))
 	return binary.AppendUvarint(out, generation), start
 }
 
 // markDirty makes the loop send s.out at the end of the turn.
-func (s *stream) markDirty() {
+func (s *outboundConn) markDirty() {
 	if !s.dirty {
 		s.dirty = true
 		s.loop.dirty = append(s.loop.dirty, s)
@@ -107,7 +107,7 @@ func (s *stream) markDirty() {
 // are more, which are not copied to the connection before it is rid of what it has: that
 // is less than netloop.SoftOutput always, else it would not read. Two nodes that do not read what the other answers because that does
 // not read what they ask would wait for ever.
-func (s *stream) send() (more bool) {
+func (s *outboundConn) send() (more bool) {
 	defer s.announce()
 	s.letGo()
 	for !s.closed && s.sent < len(s.out) {
@@ -125,7 +125,7 @@ func (s *stream) send() (more bool) {
 }
 
 // compact releases the memory of sent frames, in case the stream always has more to send.
-func (s *stream) compact() {
+func (s *outboundConn) compact() {
 	if s.sent > keptOut && s.sent > len(s.out)/2 {
 		s.out = bulk.Append(nil, s.out[s.sent:])
 		s.sent, s.torn = 0, true
@@ -136,7 +136,7 @@ func (s *stream) compact() {
 const keptOut = 4 << 20
 
 // frame adds a frame, on the loop.
-func (s *stream) frame(k kind, id uint64, content []byte) {
+func (s *outboundConn) frame(k kind, id uint64, content []byte) {
 	out, start := begin(s.out, k, id)
 	s.out = append(out, content...)
 	s.finish(start)
@@ -144,13 +144,13 @@ func (s *stream) frame(k kind, id uint64, content []byte) {
 
 // post posts a frame to the stream's loop, which owns content from then on. It may be called from any
 // goroutine. It is false if the stream has ended, or is crammed.
-func (s *stream) post(k kind, id uint64, content []byte) bool {
+func (s *outboundConn) post(k kind, id uint64, content []byte) bool {
 	return s.leave(message{kind: k, id: id, content: content})
 }
 
 // crammed tells whether too much waits for a frame of this kind to be posted. What the loop has taken counts too, or it would pile up there. Only
 // messages give way to one large frame, as a saga would fail for it. The caller holds s.mu.
-func (s *stream) crammed(k kind) bool {
+func (s *outboundConn) crammed(k kind) bool {
 	most := int64(maxPosted)
 	if k != kindTell {
 		most += MaxFrame
@@ -158,7 +158,7 @@ func (s *stream) crammed(k kind) bool {
 	return s.bytes > maxPosted || int64(s.bytes)+s.waiting.Load() > most
 }
 
-func (s *stream) leave(l message) bool {
+func (s *outboundConn) leave(l message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.over || s.crammed(l.kind) {
@@ -174,7 +174,7 @@ func (s *stream) leave(l message) bool {
 }
 
 // collect removes and returns what was posted.
-func (s *stream) collect() []message {
+func (s *outboundConn) collect() []message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	posted := s.posted
@@ -184,7 +184,7 @@ func (s *stream) collect() []message {
 	return posted
 }
 
-func (s *stream) takePosted() {
+func (s *outboundConn) takePosted() {
 	if s.closed {
 		return // Closed has handled what was posted
 	}
@@ -200,7 +200,7 @@ func (s *stream) takePosted() {
 }
 
 // Data implements netloop.Session: it handles the peer's replies and answers.
-func (s *stream) Data(in []byte) (consumed int) {
+func (s *outboundConn) Data(in []byte) (consumed int) {
 	defer func() {
 		s.announce()
 		if p := recover(); p != nil {
@@ -228,7 +228,7 @@ func (s *stream) Data(in []byte) (consumed int) {
 }
 
 // passed closes the connection if there is an error.
-func (s *stream) passed(err error) bool {
+func (s *outboundConn) passed(err error) bool {
 	if err == nil {
 		return true
 	}
@@ -241,7 +241,7 @@ func (s *stream) passed(err error) bool {
 const goodbye = time.Second
 
 // retire makes the stream end when no request is in flight.
-func (s *stream) retire() {
+func (s *outboundConn) retire() {
 	s.retiring = true
 	if !s.retired() {
 		time.AfterFunc(goodbye, func() { s.conn.Post(s.conn.Close) })
@@ -249,7 +249,7 @@ func (s *stream) retire() {
 }
 
 // retired ends a stream that is retiring, if its time has come.
-func (s *stream) retired() bool {
+func (s *outboundConn) retired() bool {
 	if !s.retiring || s.asked.len() > 0 {
 		return false
 	}
@@ -263,7 +263,7 @@ func (s *stream) retired() bool {
 	return true
 }
 
-func (s *stream) take(f *frame) error {
+func (s *outboundConn) take(f *frame) error {
 	switch f.kind {
 	case kindReply:
 		q, ok := s.asked.take(f.id)
@@ -312,15 +312,15 @@ func (n *Net) handleSagaResponse(content []byte, on *Loop) error {
 }
 
 // Closed implements netloop.Session.
-func (s *stream) Closed() {
+func (s *outboundConn) Closed() {
 	s.closed = true
 	s.large.Drop()
 	s.mu.Lock()
 	s.over = true
 	s.mu.Unlock()
 	posted := s.collect()
-	if s.loop.streams[s.to] == s {
-		delete(s.loop.streams, s.to)
+	if s.loop.conns[s.to] == s {
+		delete(s.loop.conns, s.to)
 	}
 	s.net.broken(s)
 	if s.net.Riders != nil && !s.retiring {

@@ -81,11 +81,11 @@ type asks struct {
 }
 
 type ask struct {
-	over *stream
+	over *outboundConn
 	then func([]byte, bool)
 }
 
-func (a *asks) add(over *stream, then func([]byte, bool)) uint64 {
+func (a *asks) add(over *outboundConn, then func([]byte, bool)) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open == nil {
@@ -99,7 +99,7 @@ func (a *asks) add(over *stream, then func([]byte, bool)) uint64 {
 func (a *asks) take(id uint64) *ask { return a.takeFrom(nil, id) }
 
 // takeFrom removes a question, if it was sent over this stream; nil: over any.
-func (a *asks) takeFrom(over *stream, id uint64) *ask {
+func (a *asks) takeFrom(over *outboundConn, id uint64) *ask {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	q := a.open[id]
@@ -111,7 +111,7 @@ func (a *asks) takeFrom(over *stream, id uint64) *ask {
 }
 
 // fail ends the questions that were sent over a stream that has broken.
-func (a *asks) fail(s *stream) {
+func (a *asks) fail(s *outboundConn) {
 	a.mu.Lock()
 	var failed []*ask
 	for id, q := range a.open {
@@ -127,7 +127,7 @@ func (a *asks) fail(s *stream) {
 }
 
 // told handles an answer. It must arrive on the stream that the question was sent over.
-func (n *Net) told(by *stream, id uint64, content []byte) {
+func (n *Net) told(by *outboundConn, id uint64, content []byte) {
 	if q := n.asks.takeFrom(by, id); q != nil {
 		q.then(append([]byte(nil), content...), true)
 	}

@@ -39,7 +39,7 @@ func (r *reach) lose(number directory.Number, ago time.Duration) {
 
 // watch ends all streams to a peer once one of them has lost its way, on whose loop it runs. Neither gossip nor the catalog tell of that as long as other
 // nodes reach the peer, and requests would wait until the way is back.
-func (s *stream) watchReachability() {
+func (s *outboundConn) watchReachability() {
 	time.AfterFunc(lookEvery, func() {
 		s.conn.Post(func() {
 			if netloop.Lost(s.conn) {

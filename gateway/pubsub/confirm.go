@@ -46,7 +46,7 @@ func (h *Hub) known() bool {
 func (h *Hub) floor() uint64 {
 	floor := h.version
 	for _, p := range h.peers {
-		if !p.told.late && !h.server.Streams.Suspected(p.number) {
+		if !p.told.late && !h.server.PeerNet.Suspected(p.number) {
 			floor = min(floor, p.told.acked)
 		}
 	}

@@ -79,11 +79,11 @@ func New() *Hub {
 func (h *Hub) Attach(srv *session.Server) {
 	h.server = srv
 	srv.Hub, srv.Guard.MayListen = h, mayListen
-	if srv.Streams != nil {
-		srv.Streams.Listen(topicInterest, h.receiveInterest)
-		srv.Streams.Listen(topicMessage, h.receive(false))
-		srv.Streams.Listen(topicEvent, h.receive(true))
-		srv.Streams.OnOpen(h.opened)
+	if srv.PeerNet != nil {
+		srv.PeerNet.Listen(topicInterest, h.receiveInterest)
+		srv.PeerNet.Listen(topicMessage, h.receive(false))
+		srv.PeerNet.Listen(topicEvent, h.receive(true))
+		srv.PeerNet.OnOpen(h.opened)
 	}
 }
 

@@ -51,7 +51,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 
 // Show implements session.Hub.
 func (h *Hub) Show(by *session.Session, db int, args [][]byte) {
-	now, from, to := time.Now(), "lua", sender(h.server.Streams)
+	now, from, to := time.Now(), "lua", sender(h.server.PeerNet)
 	if by != nil {
 		from, to = by.Conn.Remote, h.senderOf(by)
 	}

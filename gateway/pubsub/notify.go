@@ -68,11 +68,11 @@ func (h *Hub) flush() {
 			n := &list[i]
 			if flags&engine.NotifyKeyspace != 0 {
 				name = n.channel(name[:0], "__keyspace@", n.key)
-				h.send(topicEvent, channel, name, []byte(n.event), nil, h.server.Streams)
+				h.send(topicEvent, channel, name, []byte(n.event), nil, h.server.PeerNet)
 			}
 			if flags&engine.NotifyKeyevent != 0 {
 				name = n.channel(name[:0], "__keyevent@", n.event)
-				h.send(topicEvent, channel, name, []byte(n.key), nil, h.server.Streams)
+				h.send(topicEvent, channel, name, []byte(n.key), nil, h.server.PeerNet)
 			}
 		}
 	}

@@ -191,7 +191,7 @@ func (h *Hub) pushTo(p *peerNode) {
 	l, through := h.next(p)
 	p.told.asking = true
 	h.mu.Unlock()
-	h.server.Streams.Ask(p.number, topicInterest, l.append(nil), func(response []byte, ok bool) {
+	h.server.PeerNet.Ask(p.number, topicInterest, l.append(nil), func(response []byte, ok bool) {
 		serial, n := binary.Uvarint(response)
 		h.onUpdateResponse(p, through, ok && n > 0 && serial == l.serial)
 	})
@@ -256,7 +256,7 @@ func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 	switch {
 	case ok:
 		h.pushTo(p)
-	case h.server.Streams.Reachable(p.number): // else opened will tell
+	case h.server.PeerNet.Reachable(p.number): // else opened will tell
 		time.AfterFunc(retryAfter, func() { h.pushTo(p) })
 	}
 }

@@ -21,7 +21,7 @@ type sender interface {
 // connection has ended, on any goroutine.
 func (h *Hub) senderOf(s *session.Session) sender {
 	if s.Conn.Closing() {
-		return h.server.Streams
+		return h.server.PeerNet
 	}
 	return session.LoopOf(s.Conn.Worker())
 }
@@ -212,7 +212,7 @@ func (h *Hub) receivers(k kind, name []byte) (n int, some bool) {
 	}
 	targets, _ := h.targets(room[:0], k, name)
 	for _, t := range targets {
-		if h.server.Streams.Reachable(t.node) {
+		if h.server.PeerNet.Reachable(t.node) {
 			n += t.count
 		}
 	}

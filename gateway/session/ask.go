@@ -89,7 +89,7 @@ func NodeOfClient(id int64) directory.Number {
 // Others returns the other nodes of the cluster, without those that are down.
 func (srv *Server) Others() (others []directory.Number) {
 	d := srv.Env.Topology.Load()
-	if len(d.Members) < 2 || srv.Streams == nil {
+	if len(d.Members) < 2 || srv.PeerNet == nil {
 		return nil
 	}
 	for i := range d.Members {
@@ -108,8 +108,8 @@ func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 }
 
 // AttachStreams sets the server's streams to other nodes, before they are opened.
-func (srv *Server) AttachStreams(n *peer.Net) {
-	srv.Streams = n
+func (srv *Server) AttachPeerNet(n *peer.Net) {
+	srv.PeerNet = n
 	n.Listen(topicCalled, srv.scriptCallsListener())
 	n.Listen(topicAsk, func(_ directory.Number, content []byte, answer func([]byte)) error {
 		out, err := srv.hear(content)
@@ -150,7 +150,7 @@ func (srv *Server) Ask(to []directory.Number, cmd *command.Info, args [][]byte, 
 	g := newGathering(to, enough, then)
 	content := appendQuestion(nil, cmd, args)
 	for i, n := range to {
-		srv.Streams.Ask(n, topicAsk, content, func(response []byte, ok bool) { g.take(i, response, ok) })
+		srv.PeerNet.Ask(n, topicAsk, content, func(response []byte, ok bool) { g.take(i, response, ok) })
 	}
 }
 

@@ -196,7 +196,7 @@ type NodeStatus struct {
 	ConsolePort int              `json:"console_port"` // 0 if it has no console.
 	GossipPort  int              `json:"gossip_port"`
 	ActorPort   int              `json:"actor_port"`
-	StreamPort  int              `json:"stream_port"`
+	PeerPort    int              `json:"stream_port"`
 	Incarnation uint64           `json:"incarnation"`
 	Heard       int64            `json:"heard"` // when its last heartbeat was
 	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
@@ -318,7 +318,7 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
 			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.SlotsPort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
-			StreamPort: m.StreamPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
+			PeerPort: m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)

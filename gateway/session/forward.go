@@ -248,7 +248,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
-	case remote && srv.Streams.Unreached(assigned.Primary) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
+	case remote && srv.PeerNet.Unreached(assigned.Primary) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
 		return errNodeBusy, false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)
@@ -270,5 +270,5 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 // its shards have moved.
 func (srv *Server) down(d *directory.Topology, number directory.Number) bool {
 	m := d.Member(number)
-	return m == nil || m.State == directory.Down || srv.Streams.Suspected(number)
+	return m == nil || m.State == directory.Down || srv.PeerNet.Suspected(number)
 }

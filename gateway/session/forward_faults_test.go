@@ -325,8 +325,8 @@ func TestNothingIsCarriedOutTwice(t *testing.T) {
 		}
 		for i := range 60 {
 			node, other := tr.nodes[i%3], directory.Number((i+1+i/3%2)%3+1)
-			node.Server.Streams.Suspect(other, true)
-			node.Server.Streams.Suspect(other, false)
+			node.Server.PeerNet.Suspect(other, true)
+			node.Server.PeerNet.Suspect(other, false)
 			time.Sleep(5 * time.Millisecond)
 		}
 		stop.Store(true)

@@ -54,7 +54,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 			t.Fatal(err)
 		}
 		cfg := gateway.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.Streams, cfg.Logger, cfg.Portable = 0, troupeShards, l, slog.New(slog.DiscardHandler), portable
+		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, troupeShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // so that few keys are enough for prefetching
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		g, err := gateway.Start(cfg)
@@ -65,7 +65,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 		tr.nodes = append(tr.nodes, g)
 		tr.dir.Members = append(tr.dir.Members, directory.Member{
 			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, StreamPort: port, Incarnation: uint64(i + 1),
+			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i := range tr.nodes {

@@ -36,9 +36,9 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tr.busy(1, 1, func(func(int)) {
 		for i, c := range cases {
 			clients = append(clients, tr.dial(0))
-			before := tr.nodes[1].Server.Streams.Served()
+			before := tr.nodes[1].Server.PeerNet.Served()
 			clients[i].send(c.request)
-			tr.await(c.name, func() bool { return tr.nodes[1].Server.Streams.Served() > before })
+			tr.await(c.name, func() bool { return tr.nodes[1].Server.PeerNet.Served() > before })
 		}
 		go func() { defer close(stopped); tr.stop(1) }()
 		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Joined(2) })

@@ -181,7 +181,7 @@ type Server struct {
 	RunID string
 
 	// Streams lead to the other nodes.
-	Streams *peer.Net
+	PeerNet *peer.Net
 
 	loading   loading
 	admission admission
@@ -353,8 +353,8 @@ type turnCounts struct{ commands, errors, inline, netIn, netOut uint64 }
 // NewWorker implements netloop.Handler.
 func (srv *Server) NewWorker() any {
 	w := &worker{srv: srv, calls: turnCalls{byID: make([]turnCounter, srv.Env.Table.Len())}}
-	if srv.Streams != nil {
-		w.loop = srv.Streams.NewLoop()
+	if srv.PeerNet != nil {
+		w.loop = srv.PeerNet.NewLoop()
 	}
 	return w
 }

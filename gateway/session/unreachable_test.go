@@ -56,7 +56,7 @@ func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 	c := tr.dial(0)
 	remoteClient := strings.TrimPrefix(tr.dial(1).do("CLIENT", "ID"), ":")
 	proxies[1].partitioned.Store(true)
-	tr.nodes[0].Server.Streams.Suspect(2, true)
+	tr.nodes[0].Server.PeerNet.Suspect(2, true)
 	for _, command := range []string{
 		"KEYS *", "SCAN 0 COUNT 1000", "DBSIZE", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "SWAPDB 0 1",
 		"SCRIPT FLUSH", "SCRIPT KILL", "SCRIPT EXISTS " + strings.Repeat("0", 40), "FUNCTION STATS",

@@ -97,7 +97,7 @@ func (s *Sources) requestOne(ctx context.Context, node directory.Number, what re
 		var piece []byte
 		if node == s.topo.Self {
 			piece = s.x.answer(what, s.name)
-		} else if piece, err = peer.Await(ctx, s.x.srv.Streams, node, topic, append([]byte{byte(what)}, s.name...)); err != nil {
+		} else if piece, err = peer.Await(ctx, s.x.srv.PeerNet, node, topic, append([]byte{byte(what)}, s.name...)); err != nil {
 			return nil, err
 		}
 		if len(piece) == 0 {

@@ -55,7 +55,7 @@ func (t *Tracker) Follow(d *directory.Topology) {
 // Tick looks for nodes that cannot be reached any more, and tells the others again what they have not taken.
 func (t *Tracker) Tick() {
 	for _, n := range t.others() {
-		up, version := n.reachable(t.server.Streams), t.known() // t.mu is never taken while n.mu is held
+		up, version := n.reachable(t.server.PeerNet), t.known() // t.mu is never taken while n.mu is held
 		n.mu.Lock()
 		broke := n.up && !up
 		if n.up = up; broke { // it may have forgotten what it knew of this node
@@ -127,7 +127,7 @@ func (n *node) push(t *Tracker) {
 		return
 	}
 	n.mu.Unlock()
-	t.server.Streams.Ask(n.number, topicCopies, content, func(response []byte, ok bool) {
+	t.server.PeerNet.Ask(n.number, topicCopies, content, func(response []byte, ok bool) {
 		gone, ok := parseGone(response, ok)
 		n.mu.Lock()
 		missed := ok && n.missed && version > 0

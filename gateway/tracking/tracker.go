@@ -46,7 +46,7 @@ func New() *Tracker {
 func (t *Tracker) Attach(srv *session.Server) {
 	t.server, srv.Copies = srv, t
 	srv.Env.Emptied = t.ForgetAll
-	srv.Streams.Listen(topicCopies, t.receive)
+	srv.PeerNet.Listen(topicCopies, t.receive)
 }
 
 // Counts implements session.Copies.
@@ -325,7 +325,7 @@ func (t *Tracker) settle(late *wait) {
 	t.mu.Lock()
 	floor := t.version
 	for _, n := range t.nodes {
-		floor = min(floor, n.knows(t.server.Streams))
+		floor = min(floor, n.knows(t.server.PeerNet))
 	}
 	var due []*wait
 	t.waits = slices.DeleteFunc(t.waits, func(w *wait) bool {
