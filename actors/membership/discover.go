@@ -46,7 +46,7 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 			waitFor = "a node that keeps keys"
 		}
 		if waitFor == "" {
-			if look.found() {
+			if look.tryClaimBootstrap() {
 				return nil, true, nil
 			}
 			waitFor = "a port that was just taken"
@@ -182,7 +182,7 @@ func (l *lookout) open(port int, addr string) bool {
 // It holds every lower port that is free until there is a cluster: so whoever
 // starts meanwhile comes after this node. A port that it can neither hold nor
 // knows to be a stranger's was taken this moment, by somebody who comes first.
-func (l *lookout) found() bool {
+func (l *lookout) tryClaimBootstrap() bool {
 	m := l.m
 	var held []net.Listener
 	for port := m.conf.BasePort; port < min(m.localPort(), m.conf.BasePort+PortSpan); port++ {

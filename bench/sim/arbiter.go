@@ -22,7 +22,7 @@ type arbiter struct {
 }
 
 // found makes the cluster of all nodes, with the shards spread evenly.
-func (a *arbiter) found() {
+func (a *arbiter) bootstrap() {
 	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
@@ -45,7 +45,7 @@ func (a *arbiter) found() {
 		n.p.lease.Acked(n.p.beat(), a.topo.Epoch)
 		if a.w.o.Replicated || a.w.o.Whole {
 			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
-			n.p.drive.found()
+			n.p.drive.bootstrap()
 		}
 	}
 }

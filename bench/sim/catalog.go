@@ -60,9 +60,9 @@ func memberID(n directory.Number) string { return fmt.Sprintf("%040x", int(n)) }
 func newAgreement(w *World) *agreement {
 	c := &agreement{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	carryOut := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
-	founding := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, w.nodes[1].p.describe(), w.now,
+	bootstrap := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, w.nodes[1].p.describe(), w.now,
 		"copies", fmt.Sprint(w.o.replicationFactor()), "replace-after", replaceAfter)
-	carryOut(founding)
+	carryOut(bootstrap)
 	for _, n := range w.nodes[2:] {
 		carryOut(catalog.NewJoin(n.p.describe(), nil, w.now))
 	}

@@ -106,7 +106,7 @@ func (d *drive) start() {
 }
 
 // found makes durable that the node has its first shards.
-func (d *drive) found() {
+func (d *drive) bootstrap() {
 	if d != nil {
 		_ = d.p.store.Sync() // no disk fails outside a job
 		d.p.release()

@@ -255,7 +255,7 @@ func NewWorld(o Options) *World {
 		}
 		w.nodes[i].start()
 	}
-	w.arbiter.found()
+	w.arbiter.bootstrap()
 	for i := range o.Clients {
 		w.clients = append(w.clients, &client{w: w, index: i, left: o.Calls})
 	}

@@ -25,9 +25,9 @@ func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int
 
 // Rebuild returns the state of a cluster whose catalog is lost, with the member that is left and what its disk has of
 // shards. found is a NewBootstrap. As with Recover this is no entry of the log.
-func Rebuild(found *Entry, origin string, recoveries int, kept []directory.Kept) (*State, error) {
+func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.Kept) (*State, error) {
 	next := New()
-	if r := next.Apply(1, found.Encode()); r.Refused != Accepted {
+	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
 		return nil, r.Refused
 	}
 	next.origin, next.recoveries = origin, uint32(recoveries)+1
@@ -40,7 +40,7 @@ func Rebuild(found *Entry, origin string, recoveries int, kept []directory.Kept)
 		next.applied = max(next.applied, k.Move)
 	}
 	next.recordLoss(directory.Loss{
-		Kind: directory.LossEmptied, At: found.GetBootstrap().GetAt(), Shards: len(next.shards) - len(kept),
+		Kind: directory.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(kept),
 	})
 	return next, next.check()
 }

@@ -112,11 +112,11 @@ func (c *Cluster) isOrphan() bool {
 // are those that it was started with.
 func (c *Cluster) rebuildCatalog() error {
 	data, at := c.storedShards(), time.Now().UnixMilli()
-	found := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.initialSettings())...)
+	bootstrap := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.initialSettings())...)
 	r, err := c.raft().Refound(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
 			var next *catalog.State
-			if next, err = catalog.Rebuild(found, c.id.Cluster, c.id.Recoveries, data); err == nil {
+			if next, err = catalog.Rebuild(bootstrap, c.id.Cluster, c.id.Recoveries, data); err == nil {
 				*s, applied = *next, next.Applied()
 			}
 		})
@@ -144,8 +144,8 @@ func (c *Cluster) moveDataAside() error {
 
 // begins returns the epochs of the shards if they begin with what this node has saved elsewhere than on a Disk: it founds
 // the cluster, or is the only one that is left of it.
-func (c *Cluster) initialEpochs(found bool) (epochs []uint64) {
-	if found {
+func (c *Cluster) initialEpochs(bootstrap bool) (epochs []uint64) {
+	if bootstrap {
 		return slices.Repeat([]uint64{1}, c.o.Shards)
 	}
 	if c.o.Disk != nil && len(c.o.Disk.Kept()) > 0 {

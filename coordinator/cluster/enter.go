@@ -28,21 +28,21 @@ var errGone = errors.New("the cluster has gone")
 // become makes this node a member of a cluster, which it founds if there is none.
 func (c *Cluster) become(ctx, background context.Context) error {
 	for {
-		found, err := c.meet(ctx, background)
+		bootstrap, err := c.meet(ctx, background)
 		if err != nil {
 			return err
 		}
 		if c.o.Prepare != nil {
-			if c.before.brought, err = c.o.Prepare(ctx, c.initialEpochs(found)); err != nil {
+			if c.before.brought, err = c.o.Prepare(ctx, c.initialEpochs(bootstrap)); err != nil {
 				return err
 			}
 		}
 		if c.raft() == nil {
-			if err := c.startRaft(found); err != nil {
+			if err := c.startRaft(bootstrap); err != nil {
 				return err
 			}
 		}
-		if err := c.enter(ctx, found); !errors.Is(err, errGone) {
+		if err := c.enter(ctx, bootstrap); !errors.Is(err, errGone) {
 			return err
 		}
 		if err := c.giveUpLog(); err != nil {
@@ -68,7 +68,7 @@ func (c *Cluster) giveUpLog() error {
 
 // enter makes this node a member in the catalog, and waits until its own replica shows that. It returns errGone if that
 // has become impossible, and this node is free to join another cluster.
-func (c *Cluster) enter(ctx context.Context, found bool) error {
+func (c *Cluster) enter(ctx context.Context, bootstrap bool) error {
 	var accepted time.Time
 	seen := time.Now() // when a member of the cluster was last seen
 	for {
@@ -76,7 +76,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 			c.o.Logger.Warn("the cluster was recovered while this node was away: it joins that")
 			return errGone
 		}
-		if _, withCluster := c.present(); withCluster || found {
+		if _, withCluster := c.present(); withCluster || bootstrap {
 			seen = time.Now()
 		} else if id, _ := c.store.cluster(); id == "" && time.Since(seen) > goneAfter && !c.isOrphan() {
 			return errGone
@@ -85,12 +85,12 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 			return nil
 		}
 		news := "the cluster takes this node in: waiting for its catalog"
-		if found {
+		if bootstrap {
 			news = "founding cluster " + c.o.Cluster
 		}
 		if accepted.IsZero() || time.Since(accepted) > askAgain {
 			var refusal catalog.Refusal
-			switch err := c.tryEnter(ctx, found, c.o.Settings); {
+			switch err := c.tryEnter(ctx, bootstrap, c.o.Settings); {
 			case err == nil:
 				accepted = time.Now()
 			case errors.Is(err, catalog.NameTaken):
@@ -116,7 +116,7 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 				news = "another node is about to take over what this one had before: waiting for that"
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
 				return fmt.Errorf("the cluster does not take this node: %w", refusal)
-			case !found:
+			case !bootstrap:
 				news = c.joinProgress(err)
 			}
 		}
@@ -137,15 +137,15 @@ func (c *Cluster) enter(ctx context.Context, found bool) error {
 var errNobody = errors.New("no member answers")
 
 // tryEnter asks once. settings are those of the cluster that it founds, or that it expects of the one it joins.
-func (c *Cluster) tryEnter(ctx context.Context, found bool, settings []string) error {
+func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []string) error {
 	var sought []int
-	if !found {
+	if !bootstrap {
 		sought = c.claimHanded(ctx)
 	}
 	at := time.Now().UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposePatience)
 	defer cancel()
-	if found {
+	if bootstrap {
 		if c.clusterID() != "" {
 			return nil // it is carried out
 		}

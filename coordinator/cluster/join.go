@@ -22,7 +22,7 @@ const (
 
 // meet finds other nodes, and tells whether this one is to found the cluster. A node that was a member before looks for
 // the others in the background, until that ctx ends.
-func (c *Cluster) meet(ctx, background context.Context) (found bool, err error) {
+func (c *Cluster) meet(ctx, background context.Context) (bootstrap bool, err error) {
 	if c.clusterID() != "" {
 		c.remeet(background)
 		if err := c.calls.first(ctx); len(c.o.Join) > 0 && refused(err) {
@@ -38,13 +38,13 @@ func (c *Cluster) meet(ctx, background context.Context) (found bool, err error) 
 		return c.meetAt(ctx)
 	}
 	type outcome struct {
-		found bool
-		err   error
+		bootstrap bool
+		err       error
 	}
 	ended := make(chan outcome, 1)
 	go func() { // not waited for: it may be in a call, which Stop does not cut short
-		_, found, err := c.membership.Discover(ctx)
-		ended <- outcome{found, err}
+		_, bootstrap, err := c.membership.Discover(ctx)
+		ended <- outcome{bootstrap, err}
 	}()
 	for {
 		select {
@@ -52,7 +52,7 @@ func (c *Cluster) meet(ctx, background context.Context) (found bool, err error) 
 			if o.err != nil {
 				return false, fmt.Errorf("look for other nodes on this machine: %w", o.err)
 			}
-			return o.found, nil
+			return o.bootstrap, nil
 		case <-ctx.Done():
 			return false, fmt.Errorf("look for other nodes on this machine: %w", ctx.Err())
 		case <-time.After(waitEvery):
@@ -137,7 +137,7 @@ func (k *calls) err() error {
 
 // meetAt joins nodes at the addresses that were given, until one of them knows a
 // cluster, or as many are there as are to found one.
-func (c *Cluster) meetAt(ctx context.Context) (found bool, err error) {
+func (c *Cluster) meetAt(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	calls := c.call(ctx, c.o.Join)

@@ -19,7 +19,7 @@ const (
 	kindRebalance                               // a request to the leader: to rebalance at once
 	kindDecide                                  // a request to the leader: an entry to propose
 	kindReport                                  // a request to the leader: what members have reported with heartbeats
-	kindFound                                   // a request: to let the sender found the cluster
+	kindBootstrapVote                           // a request: to let the sender found the cluster
 	kindWho                                     // a request: which process this is, by its incarnation
 	kindSurvey                                  // a request: how long this replica's log is
 	kindRecover                                 // a request: to recover the cluster
@@ -33,7 +33,7 @@ const kindBelongs = transport.Foreign | kindAsks
 // Requests of nodes that are no members yet.
 const (
 	kindJoin  = transport.Joining | kindPropose
-	kindElect = transport.Joining | kindFound
+	kindElect = transport.Joining | kindBootstrapVote
 	kindName  = transport.Joining | kindWho
 )
 

@@ -42,7 +42,7 @@ type Options struct {
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
 	Secret auth.Secret
 	TLS    *transport.TLS
-	Founding
+	BootstrapOptions
 	System *system.System
 	Logger *slog.Logger
 	// Progress is called with a text that says what the node waits for.
@@ -78,7 +78,7 @@ type Disk interface {
 }
 
 // Founding is what a cluster has that this node founds.
-type Founding struct {
+type BootstrapOptions struct {
 	// Witness: the node founds none. It votes in the one that it joins, and never has shards.
 	Witness bool
 	// Isolated makes the node a cluster of its own: it joins no other node, and no other node can join it.
@@ -98,7 +98,7 @@ type Founding struct {
 }
 
 // initialSettings returns the result of Begins.
-func (f *Founding) initialSettings() []string {
+func (f *BootstrapOptions) initialSettings() []string {
 	if f.Begins == nil {
 		return nil
 	}

@@ -121,7 +121,7 @@ func newGroup(t testing.TB) *group {
 func (g *group) options() Options {
 	return Options{
 		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
-		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t), Founding: Founding{Shards: 12},
+		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t), BootstrapOptions: BootstrapOptions{Shards: 12},
 	}
 }
 

@@ -12,13 +12,13 @@ import (
 
 // Bootstrap is Found for a group that is new.
 func Bootstrap(id uint64, initial []byte) (wal.State, wal.Update, error) {
-	return Found(id, 1, 1, initial)
+	return BootstrapAt(id, 1, 1, initial)
 }
 
 // Found returns the first state of a group with one replica, and the update that must be saved before it
 // starts. initial is the machine's snapshot. The state begins with it, at an entry that no log has, so that
 // replicas that join are sent the snapshot and learn the configuration.
-func Found(id, index, term uint64, initial []byte) (wal.State, wal.Update, error) {
+func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update, error) {
 	if len(initial) > MaxSnapshot {
 		return wal.State{}, wal.Update{}, fmt.Errorf("%w: initial state of %d bytes", ErrTooLarge, len(initial))
 	}

@@ -122,7 +122,7 @@ func (n *Runner) Refound(change func() (applied uint64, err error)) (*Runner, er
 	if err != nil {
 		return nil, err
 	}
-	state, first, err := replica.Found(n.cfg.Node.ID, max(index, applied+1), term, n.cfg.Node.Machine.Snapshot())
+	state, first, err := replica.BootstrapAt(n.cfg.Node.ID, max(index, applied+1), term, n.cfg.Node.Machine.Snapshot())
 	if err == nil {
 		err = n.cfg.Log.Save(n.cfg.Group, first)
 	}
