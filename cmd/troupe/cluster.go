@@ -28,7 +28,7 @@ func clusterCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	node.addFlags(cmd.PersistentFlags())
-	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), forgetCommand(node), moveCommand(node), recoverCommand(node),
+	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), removeCommand(node), moveCommand(node), recoverCommand(node),
 		acknowledgeLossCommand(node))
 	return cmd
 }
@@ -124,7 +124,7 @@ func preview(node *remote, out io.Writer) error {
 	return nil
 }
 
-func forgetCommand(node *remote) *cobra.Command {
+func removeCommand(node *remote) *cobra.Command {
 	var sure confirmation
 	cmd := &cobra.Command{
 		Use:   "forget NODE",
@@ -134,14 +134,14 @@ func forgetCommand(node *remote) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
-			return forget(c, node, args[0], &sure)
+			return removeNode(c, node, args[0], &sure)
 		},
 	}
 	sure.add(cmd)
 	return cmd
 }
 
-func forget(c *cobra.Command, node *remote, word string, sure *confirmation) error {
+func removeNode(c *cobra.Command, node *remote, word string, sure *confirmation) error {
 	st, err := node.status()
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Left:
 		return s.left(c.Left)
 	case *troupev1.CatalogEntry_Forget:
-		return s.forget(c.Forget)
+		return s.applyRemove(c.Forget)
 	case *troupev1.CatalogEntry_MoveBegin:
 		return s.moveBegin(c.MoveBegin)
 	case *troupev1.CatalogEntry_MoveCommit:

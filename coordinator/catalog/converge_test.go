@@ -370,7 +370,7 @@ func (w *clusterWorld) happen() {
 		}
 	case 8:
 		if !p.up && !p.gone && m != nil && w.leader != nil && w.safe(p) {
-			if e, err := w.s.NewForget(p.m.ID, nil, w.now); err == nil {
+			if e, err := w.s.NewRemove(p.m.ID, nil, w.now); err == nil {
 				if first := w.s.Before(e, w.view()); first != nil {
 					w.apply(first)
 				}

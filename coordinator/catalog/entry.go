@@ -90,7 +90,7 @@ func NewLeft(id string) *Entry {
 
 // NewForget ends the membership of a member that is down, and says which members open its shards, empty. It
 // returns the error with which the entry would be refused.
-func (s *State) NewForget(id string, keys []Keys, at int64) (*Entry, error) {
+func (s *State) NewRemove(id string, keys []Keys, at int64) (*Entry, error) {
 	m := s.ByID(id)
 	switch {
 	case m == nil:

@@ -104,7 +104,7 @@ func TestForgetWhileHeirEnds(t *testing.T) {
 	copied(t, s, apply, "ab ac bc")
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	forget, err := s.NewForget(id("a"), nil, 2)
+	forget, err := s.NewRemove(id("a"), nil, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

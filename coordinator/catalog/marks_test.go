@@ -93,7 +93,7 @@ func TestRewind(t *testing.T) {
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(failoverActions(s, View{})) > 0 {
 		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
 	}
-	forget, _ := s.NewForget(id("a"), nil, 3)
+	forget, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Before(forget, View{}))
 	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
 		t.Errorf("%+v, %+v", a, s.previous)

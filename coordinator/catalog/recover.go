@@ -70,7 +70,7 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 				return r.Refused
 			}
 		}
-		e, err := s.NewForget(id, loads.Keys(s, m.Number), at)
+		e, err := s.NewRemove(id, loads.Keys(s, m.Number), at)
 		if err != nil {
 			return err
 		}

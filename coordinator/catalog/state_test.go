@@ -55,7 +55,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	case 7:
 		return NewLeft(who.ID)
 	case 8:
-		if e, err := s.NewForget(who.ID, keys, at); err == nil {
+		if e, err := s.NewRemove(who.ID, keys, at); err == nil {
 			return e
 		}
 		return NewLeft(who.ID)

@@ -211,7 +211,7 @@ func (p *play) run(line string) string {
 		p.index++
 		return result(p.s.Apply(p.index, []byte{0xff, 1, 2}))
 	case "forget":
-		e, err := p.s.NewForget(id(a.word(0)), a.keys(), int64(a.number("at", 0)))
+		e, err := p.s.NewRemove(id(a.word(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
 			// The entry itself must be refused for the same reason.
 			e = &Entry{Change: &troupev1.CatalogEntry_Forget{Forget: &troupev1.CatalogForget{Id: []byte(id(a.word(0)))}}}

@@ -161,7 +161,7 @@ func TestForgetKeepsCopy(t *testing.T) {
 	number := lost.Topology().Self
 	g.cut(lost, true)
 	g.wait("it is down", func() bool { return other.Topology().Member(number).State == directory.Down })
-	if err := other.Forget(within(t), number); !errors.Is(err, catalog.FailoverPending) {
+	if err := other.Remove(within(t), number); !errors.Is(err, catalog.FailoverPending) {
 		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Topology()))
 	}
 }

@@ -143,7 +143,7 @@ func TestGivenUp(t *testing.T) {
 	n.stop()
 	by := g.nodes[0]
 	g.wait("down", func() bool { return by.Topology().Member(number).State == directory.Down })
-	g.wait("the end of its membership", func() bool { return by.Forget(within(t), number) == nil })
+	g.wait("the end of its membership", func() bool { return by.Remove(within(t), number) == nil })
 	g.start(g.again(n, false))
 	g.oneCluster(3)
 	if disk := n.o.Disk.(*memory); disk.aside != 1 {
@@ -257,7 +257,7 @@ func TestGivenUpAlive(t *testing.T) {
 	number, disk := off.Topology().Self, off.o.Disk.(*memory)
 	g.cut(off, true)
 	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == directory.Down })
-	g.wait("the end of its membership", func() bool { return g.leader().Forget(within(t), number) == nil })
+	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
 	g.cut(off, false)
 	g.wait("words about what to do", func() bool { return off.log.has("stop it, and start it again") })
 	if disk.aside > 0 || len(disk.Kept()) == 0 {

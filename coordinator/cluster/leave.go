@@ -193,7 +193,7 @@ func (c *Cluster) Drain(ctx context.Context, n directory.Number) error {
 
 // Forget ends the membership of a member that is down. Its shards open elsewhere,
 // empty.
-func (c *Cluster) Forget(ctx context.Context, n directory.Number) error {
+func (c *Cluster) Remove(ctx context.Context, n directory.Number) error {
 	id, err := c.memberID(n)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func (c *Cluster) Forget(ctx context.Context, n directory.Number) error {
 		c.store.with(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()
-			e, err = s.NewForget(id, c.reports.loads.Keys(s, n), time.Now().UnixMilli())
+			e, err = s.NewRemove(id, c.reports.loads.Keys(s, n), time.Now().UnixMilli())
 		})
 		if err == nil {
 			_, err = c.Propose(ctx, e)

@@ -137,14 +137,14 @@ func TestForget(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	by := g.nodes[2]
-	if err := by.Forget(within(t), 1); !errors.Is(err, catalog.NotDown) {
+	if err := by.Remove(within(t), 1); !errors.Is(err, catalog.NotDown) {
 		t.Fatalf("a member that is up: %v", err)
 	}
 	was := g.nodes[0].id
 	g.nodes[0].stop()
 	g.wait("down", func() bool { return by.Topology().Member(1).State == directory.Down })
 	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
-		err := by.Forget(within(t), 1)
+		err := by.Remove(within(t), 1)
 		if err != nil && !errors.Is(err, catalog.NobodyLeft) {
 			t.Fatal(err)
 		}
@@ -155,7 +155,7 @@ func TestForget(t *testing.T) {
 		return len(d.Members) == 2 && owned(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
 	g.all("a group without it", func(n *node) bool { return !n.store.group().Conf.Has(was.RaftID) })
-	if err := by.Forget(within(t), 1); err == nil {
+	if err := by.Remove(within(t), 1); err == nil {
 		t.Error("a member was forgotten twice")
 	}
 }
@@ -178,7 +178,7 @@ func TestForgottenComesBack(t *testing.T) {
 		}
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })
-	g.wait("the end of its membership", func() bool { return g.leader().Forget(within(t), number) == nil })
+	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
 	g.wait("a group without it", func() bool { return !g.leader().store.group().Conf.Has(cut.id.RaftID) })
 	g.cut(cut, false)
 	g.oneCluster(3)

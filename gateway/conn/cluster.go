@@ -185,7 +185,7 @@ func clusterForget(s *session.Session, r *session.LocalCall) {
 	case m.Number == v.topo.Self:
 		r.Out.Error(errForgetSelf)
 	default:
-		forgetNode(s, r, m, false)
+		removeNode(s, r, m, false)
 	}
 }
 

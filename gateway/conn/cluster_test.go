@@ -73,7 +73,7 @@ func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note
 func (f *fakeCluster) Drain(_ context.Context, n directory.Number) error {
 	return f.note("drain %d", n)
 }
-func (f *fakeCluster) Forget(_ context.Context, n directory.Number) error {
+func (f *fakeCluster) Remove(_ context.Context, n directory.Number) error {
 	return f.note("forget %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error { return f.note("recover") }

@@ -284,13 +284,13 @@ func troupeForget(s *session.Session, r *session.LocalCall) {
 	}
 	v := viewOf(s)
 	if m := v.named(r, 2); m != nil {
-		forgetNode(s, r, m, yes)
+		removeNode(s, r, m, yes)
 	}
 }
 
 // forgetNode never takes anything from a node that serves, and gives up keys only if
 // the client has said yes to that.
-func forgetNode(s *session.Session, r *session.LocalCall, m *directory.Member, yes bool) {
+func removeNode(s *session.Session, r *session.LocalCall, m *directory.Member, yes bool) {
 	if m.State != directory.Down {
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be forgotten only when it is down: "+
 			"say `troupe cluster drain %[1]s`, then stop it", called(m), m.State))))
@@ -304,7 +304,7 @@ func forgetNode(s *session.Session, r *session.LocalCall, m *directory.Member, y
 				return unconfirmed(n)
 			}
 		}
-		return c.Forget(ctx, m.Number)
+		return c.Remove(ctx, m.Number)
 	})
 }
 

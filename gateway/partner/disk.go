@@ -297,7 +297,7 @@ func (k keeper) save(c *localReplica, d *directory.Topology) {
 		time.Sleep(rest)
 	}
 	if was.needed != 0 && k.o.Disk.Outlast(k.ctx) == nil {
-		_ = was.files.Forget(was.needed) // else they go the next time, or with their folder
+		_ = was.files.RemoveBefore(was.needed) // else they go the next time, or with their folder
 	}
 }
 

@@ -189,7 +189,7 @@ func (h *Hub) unsubscribe(s *session.Session, k kind, name string) {
 	}
 	h.drop(sub, k, name)
 	if sub.total() == 0 {
-		h.forget(sub)
+		h.removeSubscriber(sub)
 	}
 }
 
@@ -204,7 +204,7 @@ func (h *Hub) drop(sub *subscriber, k kind, name string) {
 	h.release(t)
 }
 
-func (h *Hub) forget(sub *subscriber) {
+func (h *Hub) removeSubscriber(sub *subscriber) {
 	delete(h.sessions, sub.s)
 	if sub.box.users--; sub.box.users == 0 {
 		delete(h.boxes, sub.box.worker)
@@ -242,7 +242,7 @@ func (h *Hub) Leave(s *session.Session) {
 			h.drop(sub, k, name)
 		}
 	}
-	h.forget(sub)
+	h.removeSubscriber(sub)
 	h.mu.Unlock()
 	h.push()
 	if !s.Conn.Closing() {

@@ -30,7 +30,7 @@ func newPair(t *testing.T) *pair {
 // forget makes the hearer forget, as if it had taken the teller to be down.
 func (p *pair) forget() {
 	if was := p.to.peers[1]; was != nil {
-		p.to.forgetPeer(was)
+		p.to.removePeer(was)
 	}
 	p.to.peers[1] = &peerNode{number: 1, incarnation: 11}
 	p.to.reflect()
@@ -199,7 +199,7 @@ func TestUnknownPeerGetsEverything(t *testing.T) {
 	if got, _ := p.to.targets(nil, channel, []byte("too much")); len(got) != 1 {
 		t.Fatalf("sent to %v", got)
 	}
-	p.to.forgetPeer(p.to.peers[1])
+	p.to.removePeer(p.to.peers[1])
 	p.to.reflect()
 	if got, n := targets(), p.to.listeners.Load(); len(got) != 0 || n != 0 {
 		t.Fatalf("sent to %v, %d want messages", got, n)

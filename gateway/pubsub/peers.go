@@ -74,7 +74,7 @@ func (h *Hub) Follow(d *directory.Topology) {
 	}
 	for number, p := range h.peers {
 		if m := d.Member(number); m == nil || number == d.Self || m.State == directory.Down || m.Incarnation != p.incarnation {
-			h.forgetPeer(p)
+			h.removePeer(p)
 		}
 	}
 	for i := range d.Members {
@@ -94,7 +94,7 @@ func (h *Hub) Follow(d *directory.Topology) {
 }
 
 // forgetPeer forgets a peer and all that it has told.
-func (h *Hub) forgetPeer(p *peerNode) {
+func (h *Hub) removePeer(p *peerNode) {
 	delete(h.peers, p.number)
 	h.sweep(p, ^uint64(0))
 }

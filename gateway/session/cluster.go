@@ -24,7 +24,7 @@ type Cluster interface {
 	// has it; Status shows how far that has come.
 	Drain(ctx context.Context, node directory.Number) error
 	// Forget removes a member that is down. What it had in memory is given up.
-	Forget(ctx context.Context, node directory.Number) error
+	Remove(ctx context.Context, node directory.Number) error
 	// Move begins to move a shard.
 	Move(ctx context.Context, shard int, to directory.Number) error
 	// Links returns the streams between this node and its peers. It does not wait.

@@ -255,7 +255,7 @@ func (srv *Server) reapable(oldest, now int64) (list []*Session) {
 // is read.
 func (s *Session) Kill() {
 	s.public.killed.Store(true)
-	s.Server.forget(s)
+	s.Server.removeSession(s)
 	s.Conn.Post(s.Conn.Close)
 }
 

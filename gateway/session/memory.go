@@ -59,19 +59,19 @@ const (
 	// bufferGrain is the unit in which a client's buffers count, so that the usual turn changes nothing.
 	bufferGrain = 4 << 10
 	// forgotten stands in public.buffered once the session has ended.
-	forgotten = -1
+	sessionRemoved = -1
 )
 
 // countClient records that a session now uses n bytes, or that it is forgotten, and reports whether that is more than
 // before. n excludes a large argument that is still arriving, which Stats.Arriving counts. It may be called from any
 // goroutine.
 func (s *Session) setMemoryUsage(n int64) (grown bool) {
-	if n != forgotten {
+	if n != sessionRemoved {
 		n = max(n, 0) &^ (bufferGrain - 1)
 	}
 	for {
 		before := s.public.buffered.Load()
-		if before == n || before == forgotten {
+		if before == n || before == sessionRemoved {
 			return false
 		}
 		if s.public.buffered.CompareAndSwap(before, n) {

@@ -452,11 +452,11 @@ const (
 		"CONFIG SET protected-mode no if the network is trusted."
 )
 
-func (srv *Server) forget(s *Session) {
+func (srv *Server) removeSession(s *Session) {
 	srv.mu.Lock()
 	delete(srv.clients, s.ID)
 	srv.mu.Unlock()
-	s.setMemoryUsage(forgotten)
+	s.setMemoryUsage(sessionRemoved)
 }
 
 // Clients returns the open sessions in the order of their ids.

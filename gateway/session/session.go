@@ -195,7 +195,7 @@ func (s *Session) Closed() {
 	if s.Link != nil && s.Link.Closed != nil {
 		s.Link.Closed()
 	}
-	s.Server.forget(s)
+	s.Server.removeSession(s)
 }
 
 // isLocal tells whether a client is on this machine.

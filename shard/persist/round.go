@@ -153,5 +153,5 @@ func (s *Store) round(ctx context.Context, shards []*shard.Handle, load func() u
 	if err := s.sweep(names); err != nil {
 		return 0, 0, err
 	}
-	return bytes, keys, s.forget(needed)
+	return bytes, keys, s.removeSegments(needed)
 }

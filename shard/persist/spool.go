@@ -140,7 +140,7 @@ func (s *Spool) Cut() (file int, err error) {
 }
 
 // Forget makes the spool durable, and removes the files before this one. Calls must not overlap.
-func (s *Spool) Forget(file int) error {
+func (s *Spool) RemoveBefore(file int) error {
 	err := s.Sync()
 	for ; err == nil && s.first < file; s.first++ {
 		err = errors.Join(s.fs.Remove(fmt.Sprintf(spoolName, s.first)), s.fs.SyncDir()) // in their order, so that no gap is left

@@ -34,7 +34,7 @@ func TestSpool(t *testing.T) {
 				case 0:
 					file, err = s.Cut()
 				case 1:
-					durable, err = last, s.Forget(file)
+					durable, err = last, s.RemoveBefore(file)
 				}
 			}
 			if fs = fs.Crash(r.Uint64()); err != nil {

@@ -295,7 +295,7 @@ func (s *Store) cut() (uint64, error) {
 }
 
 // forget removes the segments that have only records up to a position. The last one stays.
-func (s *Store) forget(upTo uint64) error {
+func (s *Store) removeSegments(upTo uint64) error {
 	s.mu.Lock()
 	n := 0
 	for n < len(s.segments)-1 && s.segments[n+1].start <= upTo {
