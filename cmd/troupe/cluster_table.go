@@ -32,7 +32,7 @@ func (p *page) show(w io.Writer, st *session.ClusterStatus, now time.Time) error
 	var nodes []figures.Node
 	var err error
 	if p.node != nil {
-		nodes, err = figuresOf(p.node, now)
+		nodes, err = fetchStats(p.node, now)
 	}
 	p.verdict(w, st, nodes, now)
 	if err != nil {

@@ -26,7 +26,7 @@ func allServed(st *session.ClusterStatus) bool { return st.Quorum && served(st) 
 const lately = 4
 
 // figuresOf returns what the nodes have done lately. more are further words of TROUPE FIGURES.
-func figuresOf(node *remote, now time.Time, more ...string) (nodes []figures.Node, err error) {
+func fetchStats(node *remote, now time.Time, more ...string) (nodes []figures.Node, err error) {
 	text, err := node.ask(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - lately)}, more...)...)
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ type top struct {
 }
 
 func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) error {
-	nodes, err := figuresOf(t.node, now, "COMMANDS")
+	nodes, err := fetchStats(t.node, now, "COMMANDS")
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ var troupeCommands = []session.Command{
 	{Row: &troupeRow},
 	{Row: &troupeAcknowledgeLossRow, Run: troupeAcknowledgeLoss},
 	{Row: &troupeDrainRow, Run: troupeDrain},
-	{Row: &troupeFiguresRow, Run: troupeFigures, Here: troupeFiguresHere},
+	{Row: &troupeStatsSpec, Run: troupeStats, Here: troupeStatsForPeer},
 	{Row: &troupeForgetRow, Run: troupeForget},
 	{Row: &troupeHelpRow, Run: troupeHelp},
 	{Row: &troupeMoveRow, Run: troupeMove},
@@ -48,7 +48,7 @@ var troupeRow = command.Row{
 	Subs: []*command.Row{
 		&troupeAcknowledgeLossRow,
 		&troupeDrainRow,
-		&troupeFiguresRow,
+		&troupeStatsSpec,
 		&troupeForgetRow,
 		&troupeHelpRow,
 		&importer.ImportRow,
@@ -433,13 +433,13 @@ func statusAlone(t *saga.Tx) {
 	st := session.StatusOf(&here)
 	steps := t.Steps(t.Shards())
 	for i := range steps {
-		steps[i] = saga.Step{Cmd: t.Find(admin.FiguresName), Args: t.Args[:1], Shard: i}
+		steps[i] = saga.Step{Cmd: t.Find(admin.StatsName), Args: t.Args[:1], Shard: i}
 	}
 	t.Do(steps)
 	node := st.Node(here.Self)
 	node.Keys, node.Since, node.Heard = 0, s.Server.Started.UnixMilli(), t.Call.Now
 	for i := range steps {
-		var f admin.Figures
+		var f admin.Stats
 		f.Add(steps[i].Reply)
 		keys := int64(0)
 		for _, db := range f.DBs {

@@ -64,15 +64,15 @@ const usualReport = 5 << 10
 
 // report is one INFO.
 type report struct {
-	srv     *session.Server
-	port    *session.Port  // at which INFO was asked for
-	log     *changelog.Log // of the node, nil: nobody needs it
-	all     admin.Figures  // of all shards together
-	figures admin.Figures  // of those that the port is about
-	own     admin.Figures  // of this node's shards
-	lost    int            // shards that nobody could be asked about
-	totals  totals
-	out     []byte
+	srv       *session.Server
+	port      *session.Port  // at which INFO was asked for
+	log       *changelog.Log // of the node, nil: nobody needs it
+	all       admin.Stats    // of all shards together
+	portStats admin.Stats    // of those that the port is about
+	own       admin.Stats    // of this node's shards
+	lost      int            // shards that nobody could be asked about
+	totals    totals
+	out       []byte
 }
 
 // keyCounters returns the cumulative counters of the node or of the cluster, whichever the port is about.
@@ -81,7 +81,7 @@ func (w *report) keyCounters() keyspace.Counters {
 	if w.port.Cluster {
 		history = &w.srv.Memory.NodeHistory
 	}
-	figures := w.figures.Clone()
+	figures := w.portStats.Clone()
 	figures.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
 	return history.Totals(&figures)
 }
@@ -191,13 +191,13 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
 	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
 		if d.Mine(i) && h.Mailbox.TryAcquireSpin() {
-			w.figures.AddEngine(h.Engine)
+			w.portStats.AddEngine(h.Engine)
 			h.Mailbox.Unlock()
 		} else {
 			w.lost++
 		}
 	}
-	w.own = w.figures
+	w.own = w.portStats
 	w.sections(wantedSections(r.Args[1:]))
 	r.Out.Verbatim("txt", w.out)
 }
@@ -235,8 +235,8 @@ func showInfo(t *saga.Tx) {
 	} else {
 		w.askShards(t, lost)
 	}
-	if w.figures = w.all; w.port.Cluster {
-		w.figures = w.own
+	if w.portStats = w.all; w.port.Cluster {
+		w.portStats = w.own
 	}
 	if string(t.Args[0]) == statsWord {
 		w.memoryStats(t.Out)
@@ -248,7 +248,7 @@ func showInfo(t *saga.Tx) {
 
 // askShards gathers the figures of shards that are on several nodes, or busy.
 func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
-	ask := t.Find(admin.FiguresName)
+	ask := t.Find(admin.StatsName)
 	var steps []saga.Step
 	for i := range t.Shards() {
 		if !lost[i] && t.Concerns(i) {

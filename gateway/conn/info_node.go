@@ -94,7 +94,7 @@ func memorySection(w *report) {
 		"mem_total_replication_buffers", m.overhead.Backlog+m.overhead.Downstream,
 		"mem_clients_slaves", m.overhead.Downstream, "mem_clients_normal", m.overhead.Clients,
 		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
-		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.figures.Garbage,
+		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.portStats.Garbage,
 		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
 		"troupe_arena_used", w.own.Used, "troupe_arena_resident", w.own.Resident, "troupe_go_heap", session.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_copies_used", m.replicas, "troupe_transit_used", m.overhead.Transit,

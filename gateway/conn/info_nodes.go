@@ -10,7 +10,7 @@ import (
 )
 
 // figuresWord asks a node for the figures of its shards, in place of INFO's words.
-const figuresWord = "~figures"
+const shardStatsArg = "~figures"
 
 func asksShards(wanted func(*section) bool) bool {
 	return slices.ContainsFunc(sections, func(c section) bool { return c.ofShards && wanted(&c) })
@@ -25,8 +25,8 @@ func infoOfNodes(s *session.Session, r *session.LocalCall) {
 		infoWith(s, r, nil)
 		return
 	}
-	r.AskNodes(s, others, [][]byte{[]byte(figuresWord)}, func(r *session.LocalCall, a session.Answers) {
-		own, epoch, ok := figuresHere(srv)
+	r.AskNodes(s, others, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.Answers) {
+		own, epoch, ok := localShardStats(srv)
 		w := report{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, usualReport), all: own.Clone(), own: own}
 		for i := range a {
 			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
@@ -36,7 +36,7 @@ func infoOfNodes(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		s.FlushStats()
-		w.figures = w.all
+		w.portStats = w.all
 		w.sections(wantedSections(r.Args[1:]))
 		r.Out.Verbatim("txt", w.out)
 	})
@@ -61,7 +61,7 @@ const shardTries = 16
 
 // figuresHere returns the sum of this node's shards, and the epoch of the directory that says which they are. ok is false if
 // one of them is busy, or the node may not serve.
-func figuresHere(srv *session.Server) (f admin.Figures, epoch uint64, ok bool) {
+func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool) {
 	d := srv.Env.Topology.Load()
 	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
 	for i, h := range srv.Env.Shards {
@@ -87,8 +87,8 @@ func figuresHere(srv *session.Server) (f admin.Figures, epoch uint64, ok bool) {
 }
 
 // writeFigures answers another node that asks by figuresWord.
-func writeFigures(srv *session.Server, w *reply.Writer) {
-	f, epoch, ok := figuresHere(srv)
+func writeShardStats(srv *session.Server, w *reply.Writer) {
+	f, epoch, ok := localShardStats(srv)
 	if !ok {
 		w.Array(0)
 		return

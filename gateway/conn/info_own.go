@@ -19,7 +19,7 @@ func OwnInfo(srv *session.Server) map[string]string {
 			h.Mailbox.Unlock()
 		}
 	}
-	w.all, w.figures = w.own, w.own
+	w.all, w.portStats = w.own, w.own
 	w.sections(wantedSections([][]byte{nil, []byte("all")}))
 	fields := map[string]string{}
 	for line := range strings.SplitSeq(string(w.out), "\r\n") {

@@ -19,12 +19,12 @@ var noReplID = strings.Repeat("0", 40)
 // persistenceSection shows changes since the last save of any node, and this node's saves and log.
 func persistenceSection(w *report) {
 	st := w.srv.Saves.Status()
-	changes := w.figures.Changes + w.srv.Env.Scripts.Functions().Version
+	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
 	if changes >= st.Changes { // else shards count anew, as their nodes have come back
 		changes -= st.Changes
 	}
 	keys := int64(0)
-	for _, db := range w.figures.DBs {
+	for _, db := range w.portStats.DBs {
 		keys += db.Keys
 	}
 	w.fields(
@@ -100,13 +100,13 @@ func statsSection(w *report) {
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
-		"tracking_total_keys", w.figures.Tracked, "tracking_total_items", w.figures.Copies, "tracking_total_prefixes", prefixes,
+		"tracking_total_keys", w.portStats.Tracked, "tracking_total_items", w.portStats.Copies, "tracking_total_prefixes", prefixes,
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
 		"troupe_commands_inline", st.Inline.Load(), "troupe_commands_posted", st.Posted.Load(),
 		"troupe_sagas_by_messages", st.Messages.Load(),
-		"troupe_watched_keys", w.figures.Watched, "troupe_awaited_keys", w.figures.Waiting,
+		"troupe_watched_keys", w.portStats.Watched, "troupe_awaited_keys", w.portStats.Waiting,
 	)
 }
 
@@ -211,7 +211,7 @@ func turnedAway(srv *session.Server) (t cluster.TurnedAway) {
 }
 
 func keyspaceSection(w *report) {
-	for i, db := range w.figures.DBs {
+	for i, db := range w.portStats.DBs {
 		if db.Keys > 0 {
 			w.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Volatile, db.TTL))
 		}

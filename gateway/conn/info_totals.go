@@ -45,8 +45,8 @@ var totalFields = [...]struct {
 
 // infoHere replies with the figures of this node.
 func infoHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	if len(args) == 1 && string(args[0]) == figuresWord {
-		writeFigures(srv, w)
+	if len(args) == 1 && string(args[0]) == shardStatsArg {
+		writeShardStats(srv, w)
 		return
 	}
 	w.Array(len(totalFields))

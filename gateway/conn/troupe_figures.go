@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var troupeFiguresRow = command.Row{
+var troupeStatsSpec = command.Row{
 	Name:       "figures",
 	Number:     440,
 	Group:      command.GroupServer,
@@ -39,13 +39,13 @@ var troupeFiguresRow = command.Row{
 }
 
 // troupeFigures asks all nodes. One that does not answer is missing in the reply.
-func troupeFigures(s *session.Session, r *session.LocalCall) {
-	if _, ok := figuresOf(r.Args); !ok {
+func troupeStats(s *session.Session, r *session.LocalCall) {
+	if _, ok := parseStatsRequest(r.Args); !ok {
 		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
 		return
 	}
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		own, err := json.Marshal(Figures(s.Server, r.Args))
+		own, err := json.Marshal(NodeStats(s.Server, r.Args))
 		all := []json.RawMessage{own}
 		a.Each(func(_ directory.Number, v reply.Value) {
 			if !v.IsError() {
@@ -62,8 +62,8 @@ func troupeFigures(s *session.Session, r *session.LocalCall) {
 }
 
 // troupeFiguresHere answers another node.
-func troupeFiguresHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	text, err := json.Marshal(Figures(srv, args))
+func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	text, err := json.Marshal(NodeStats(srv, args))
 	if err != nil {
 		w.Error(reply.ErrInternal)
 		return
@@ -72,13 +72,13 @@ func troupeFiguresHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // wantedFigures is what TROUPE FIGURES asks for.
-type wantedFigures struct {
+type statsRequest struct {
 	resolution           int   // an index of figures.Spans
 	since, until         int64 // Unix times; until is of hot keys
 	commands, log, names bool
 }
 
-func figuresOf(args [][]byte) (w wantedFigures, ok bool) {
+func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 	w.since, ok = num.ParseInt(args[3])
 	w.until = math.MaxInt64
 	for i := 4; ok && i < len(args); i++ {
@@ -107,8 +107,8 @@ func figuresOf(args [][]byte) (w wantedFigures, ok bool) {
 }
 
 // Figures returns what this node tells of itself, to TROUPE FIGURES with these words.
-func Figures(srv *session.Server, args [][]byte) *figures.Node {
-	w, _ := figuresOf(args)
+func NodeStats(srv *session.Server, args [][]byte) *figures.Node {
+	w, _ := parseStatsRequest(args)
 	d := srv.Env.Topology.Load()
 	n := &figures.Node{
 		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, Console: int(srv.Ports.Console.Load()),
@@ -129,7 +129,7 @@ func Figures(srv *session.Server, args [][]byte) *figures.Node {
 		n.Names = &found
 	}
 	if w.commands {
-		n.Commands = commandFigures(srv)
+		n.Commands = commandStats(srv)
 	}
 	for i, h := range srv.Env.Shards {
 		if d.Mine(i) {
@@ -143,7 +143,7 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	limits, s := srv.Limits.Load(), &srv.Samples
 	_, unsent := s.Buffers()
 	return figures.Vitals{
-		Import: srv.Importer.Figures(), TooFewReplicas: srv.TooFewReplicas(limits),
+		Import: srv.Importer.Stats(), TooFewReplicas: srv.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
 		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
 		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.Sync.Milliseconds(), SaveFailed: saves.Failed,
@@ -172,7 +172,7 @@ func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
 	if c := replicationStats(srv); c.Unsent > 0 {
 		all = append(all, figures.Job{What: "Copy its shards", Why: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
 	}
-	if m := srv.Importer.Figures(); m != nil && m.Copy != nil {
+	if m := srv.Importer.Stats(); m != nil && m.Copy != nil {
 		all = append(all, *m.Copy)
 	}
 	if !saves.Began.IsZero() {
@@ -181,7 +181,7 @@ func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
 	return all
 }
 
-func commandFigures(srv *session.Server) (list []figures.Command) {
+func commandStats(srv *session.Server) (list []figures.Command) {
 	for _, c := range srv.Calls.List(srv.Table) {
 		took := c.Took.Classes()
 		list = append(list, figures.Command{Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Took: took.Pairs()})

@@ -150,7 +150,7 @@ func (w *watcher) words(step, since int64) [][]byte {
 // askAll asks each node that does not owe an answer.
 func (w *watcher) askAll(now time.Time) {
 	words := w.words(1, now.Unix()-lookBack)
-	w.take(conn.Figures(w.srv, words))
+	w.take(conn.NodeStats(w.srv, words))
 	for _, n := range w.srv.Others() {
 		w.mu.Lock()
 		asked := w.asked[n]
@@ -228,7 +228,7 @@ func (w *watcher) gather(ctx context.Context, step, since int64, more ...string)
 	for _, word := range more {
 		words = append(words, []byte(word))
 	}
-	all := []figures.Node{*conn.Figures(w.srv, words)}
+	all := []figures.Node{*conn.NodeStats(w.srv, words)}
 	responses := make(chan session.Answers, 1)
 	w.srv.Ask(w.srv.Others(), w.ask, words, nil, func(a session.Answers) { responses <- a })
 	select {

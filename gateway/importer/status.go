@@ -67,7 +67,7 @@ type Check struct {
 }
 
 // Figures implements session.Importer.
-func (im *Importer) Figures() *figures.Import {
+func (im *Importer) Stats() *figures.Import {
 	m, j := im.master(), im.job.Load()
 	if m == nil {
 		return nil

@@ -144,7 +144,7 @@ type Importer interface {
 	// Offset returns up to where this node has carried out the master's stream, 0 if another node has the link.
 	Offset() int64
 	// Figures returns how the import is, nil if there is none.
-	Figures() *figures.Import
+	Stats() *figures.Import
 	// TakeEvents returns the cluster events that imports have caused since the last call, the oldest first.
 	TakeEvents() []string
 }

@@ -11,19 +11,19 @@ import (
 
 // Commands are the steps of this package.
 var Commands = []engine.Command{
-	{Row: &figuresRow, Run: figures},
+	{Row: &statsSpec, Run: stats},
 	{Row: &describeRow, Run: describe},
 }
 
 // Names of the steps.
 const (
-	FiguresName  = "~figures"
+	StatsName    = "~figures"
 	DescribeName = "~describe"
 )
 
 // Figures is what a shard knows of itself, in the order in which ~figures
 // replies with it.
-type Figures struct {
+type Stats struct {
 	Changes                   uint64
 	Used, Resident            int64 // see engine.Weights
 	Waiting, Watched, Garbage int
@@ -37,22 +37,22 @@ type Figures struct {
 type DB struct{ Keys, Volatile, TTL int64 }
 
 // ~figures replies with Figures as a flat array of integers.
-var figuresRow = command.Row{
-	Name: FiguresName, Number: 276, Group: command.GroupServer, Arity: 1,
+var statsSpec = command.Row{
+	Name: StatsName, Number: 276, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal | command.Fast, Route: command.RouteBroadcast,
 }
 
-func figures(c *engine.Ctx) {
-	var f Figures
+func stats(c *engine.Ctx) {
+	var f Stats
 	f.AddEngine(c.Engine())
 	f.Write(c.Out)
 }
 
 // Write replies with the figures as Add reads them. They must be those of a single node, and include a report.
-func (f *Figures) Write(w *reply.Writer) {
+func (f *Stats) Write(w *reply.Writer) {
 	report := &f.reports[0]
-	w.Array(figuresBefore + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
-	for _, n := range [figuresBefore]int64{
+	w.Array(fixedStatCount + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
+	for _, n := range [fixedStatCount]int64{
 		int64(f.Changes), f.Used, f.Resident, int64(f.Waiting), int64(f.Watched), int64(f.Garbage),
 		int64(f.Tracked), int64(f.Copies), int64(report.Node), int64(report.Resets),
 	} {
@@ -70,11 +70,11 @@ func (f *Figures) Write(w *reply.Writer) {
 }
 
 // figuresBefore is how many figures come before those of databases.
-const figuresBefore = 10
+const fixedStatCount = 10
 
 // AddEngine adds the figures of a shard that the caller has to itself. Means are
 // weighed by the keys that they are of.
-func (f *Figures) AddEngine(e *engine.Engine) {
+func (f *Stats) AddEngine(e *engine.Engine) {
 	watched, waiting := e.Crowd()
 	f.Changes += e.Changes
 	f.AddReport(e.CounterReport())
@@ -94,7 +94,7 @@ func (f *Figures) AddEngine(e *engine.Engine) {
 }
 
 // Add is AddEngine for the reply of ~figures.
-func (f *Figures) Add(answer []byte) {
+func (f *Stats) Add(answer []byte) {
 	var n []int64
 	reply.Elements(answer, func(v reply.Value) { n = append(n, v.Int) })
 	f.Changes += uint64(n[0])
@@ -106,10 +106,10 @@ func (f *Figures) Add(answer []byte) {
 	f.Tracked += uint64(n[6])
 	f.Copies += uint64(n[7])
 	for i := range f.DBs {
-		d := n[figuresBefore+3*i:]
+		d := n[fixedStatCount+3*i:]
 		f.DBs[i].add(d[0], d[1], d[2])
 	}
-	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[figuresBefore+3*len(f.DBs):]
+	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[fixedStatCount+3*len(f.DBs):]
 	for i := range report.Open {
 		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
 	}

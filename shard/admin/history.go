@@ -27,7 +27,7 @@ type nodeHistory struct {
 }
 
 // Totals records the reports in f, and returns the sum over all processes that have ever reported.
-func (h *History) Totals(f *Figures) keyspace.Counters {
+func (h *History) Totals(f *Stats) keyspace.Counters {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, report := range f.reports {
@@ -66,7 +66,7 @@ func (h *History) Reset() {
 
 // AddReport adds a report to those of the same node. The counters of closed shards are taken from the earliest report,
 // because a shard that has reported may be closed before the next one reports, and must not be counted twice.
-func (f *Figures) AddReport(report engine.CounterReport) {
+func (f *Stats) AddReport(report engine.CounterReport) {
 	i := slices.IndexFunc(f.reports, func(r engine.CounterReport) bool { return r.Node == report.Node })
 	if i < 0 {
 		f.reports = append(f.reports, report)
@@ -77,7 +77,7 @@ func (f *Figures) AddReport(report engine.CounterReport) {
 }
 
 // Clone returns a copy that shares no memory with f.
-func (f *Figures) Clone() Figures {
+func (f *Stats) Clone() Stats {
 	clone := *f
 	clone.reports = slices.Clone(f.reports)
 	return clone
