@@ -42,7 +42,7 @@ const startTime = 1_700_000_000_000
 // patience is how long a test waits for what must come.
 const patience = 30 * time.Second
 
-var selectRow = command.Row{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
+var selectRow = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
 func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 	t.Helper()
@@ -53,7 +53,7 @@ func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
 	t.Helper()
 	node, err := Start(Options{
-		Log: log, Shards: shards, Seed: 1, Locals: []*command.Row{&selectRow}, Programs: programs,
+		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectRow}, Programs: programs,
 		Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -283,9 +283,9 @@ func (r *rig) checkSum(mget string, want int) {
 
 // A program that panics leaves no lock, no half and no waiting client.
 func TestCrashedCoordinator(t *testing.T) {
-	row := command.Row{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
+	row := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
-	r := newRig(t, 4, saga.Command{Row: &row, Run: func(t *saga.Tx) {
+	r := newRig(t, 4, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
 		t.Ask(t.Find("set"), nil, t.Args[1], []byte("half"))
 		t.Ask(t.Find("set"), nil, t.Args[2], []byte("half"))
 		panic("halfway")

@@ -93,15 +93,15 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 		}
 	}
 	for _, c := range programs.Commands() {
-		if c.Row.Flags&command.Internal == 0 && len(c.Row.Subs) == 0 && c.Row.Route != command.RouteRefuse && !covered[c.Row.Name] && isTop(a, c.Row) {
-			t.Errorf("testdata/agree.txt has no line with %s", c.Row.Name)
+		if c.Spec.Flags&command.Internal == 0 && len(c.Spec.Subs) == 0 && c.Spec.Route != command.RouteRefuse && !covered[c.Spec.Name] && isTop(a, c.Spec) {
+			t.Errorf("testdata/agree.txt has no line with %s", c.Spec.Name)
 		}
 	}
 }
 
-func isTop(r *rig, row *command.Row) bool {
+func isTop(r *rig, row *command.Spec) bool {
 	info := r.node.Table.Lookup([]byte(row.Name))
-	return info != nil && info.Row == row
+	return info != nil && info.Spec == row
 }
 
 // split takes a line apart; # begins a comment line.

@@ -10,9 +10,9 @@ import (
 
 // A script of few but long commands does not keep an event loop.
 func TestScriptOfLongCommandsMovesOn(t *testing.T) {
-	row := command.Row{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
+	row := command.Spec{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	runs := 0
-	r := newRig(t, 2, saga.Command{Row: &row, Run: func(t *saga.Tx) {
+	r := newRig(t, 2, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
 		runs++
 		t.Env().Running.Tick(t.Now, 0)
 		t.Out.OK()

@@ -40,7 +40,7 @@ type Options struct {
 	// System, if not nil, is the actor system to use.
 	System *actor.ActorSystem
 	// Locals are the rows of commands that the gateway carries out.
-	Locals []*command.Row
+	Locals []*command.Spec
 	// Programs are commands that span shards, beyond saga.Commands.
 	Programs []saga.Command
 	Effects  engine.Effects
@@ -68,7 +68,7 @@ type Options struct {
 func Start(o Options) (*Node, error) {
 	engineCommands := shard.Commands()
 	spanning := append(programs.Commands(), o.Programs...)
-	table, err := command.NewTable(topRows(engineCommands, spanning, o.Locals))
+	table, err := command.NewTable(topLevelSpecs(engineCommands, spanning, o.Locals))
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
@@ -101,24 +101,24 @@ func (mute) Notify(int, engine.Class, string, []byte) {}
 
 // topRows joins the lists of all layers, without subcommands: these are in the lists too,
 // perhaps in another layer's than their container, with which they come into the table.
-func topRows(engines []engine.Command, programs []saga.Command, locals []*command.Row) []*command.Row {
-	var all, top []*command.Row
+func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*command.Spec) []*command.Spec {
+	var all, top []*command.Spec
 	for i := range engines {
-		all = append(all, engines[i].Row)
+		all = append(all, engines[i].Spec)
 	}
 	for i := range programs {
-		all = append(all, programs[i].Row)
+		all = append(all, programs[i].Spec)
 	}
 	all = append(all, locals...)
-	sub := map[*command.Row]bool{}
-	for _, row := range all {
-		for _, s := range row.Subs {
+	sub := map[*command.Spec]bool{}
+	for _, spec := range all {
+		for _, s := range spec.Subs {
 			sub[s] = true
 		}
 	}
-	for _, row := range all {
-		if !sub[row] {
-			top = append(top, row)
+	for _, spec := range all {
+		if !sub[spec] {
+			top = append(top, spec)
 		}
 	}
 	return top

@@ -86,7 +86,7 @@ func TestConsoleRefusesAllWrites(t *testing.T) {
 			continue
 		}
 		words := strings.Split(info.FullName, "|")
-		for len(words) < int(max(info.Row.Arity, -info.Row.Arity)) {
+		for len(words) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
 			words = append(words, "1")
 		}
 		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(words, " ")+`"}`); !strings.Contains(got, "this page is read only") {

@@ -251,7 +251,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 		return err
 	}
 	o := coordinator.Options{
-		Seed: rand.Uint64(), Locals: localRows(locals), Programs: slices.Concat(conn.Programs, snapshot.Programs, importer.Programs),
+		Seed: rand.Uint64(), Locals: localSpecs(locals), Programs: slices.Concat(conn.Programs, snapshot.Programs, importer.Programs),
 		Effects: g.hub, Config: engine.DefaultConfig(), Logger: cfg.Logger,
 		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
 	}
@@ -310,12 +310,12 @@ func (g *Gateway) open(cfg *Config) error {
 	return nil
 }
 
-func localRows(list []session.Command) []*command.Row {
-	rows := make([]*command.Row, len(list))
+func localSpecs(list []session.Command) []*command.Spec {
+	specs := make([]*command.Spec, len(list))
 	for i := range list {
-		rows[i] = list[i].Row
+		specs[i] = list[i].Spec
 	}
-	return rows
+	return specs
 }
 
 // Addr returns the address that clients connect to.

@@ -39,8 +39,8 @@ func TestCommandNumbers(t *testing.T) {
 		case n == 0:
 			t.Errorf("%s is new: its row needs Number: %d, and testdata/numbers.txt the line \"%[2]d %[1]s\" at its end", info.FullName, next)
 			next++
-		case info.Row.Number != n:
-			t.Errorf("%s has the number %d for ever, and its row has %d", info.FullName, n, info.Row.Number)
+		case info.Spec.Number != n:
+			t.Errorf("%s has the number %d for ever, and its row has %d", info.FullName, n, info.Spec.Number)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (n *limited) Notify(_ int, _ engine.Class, event string, _ []byte) { n.even
 func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log *changelog.Log) *limited {
 	t.Helper()
 	commands := shard.Commands()
-	table, err := command.NewTable(enginetest.Rows(commands))
+	table, err := command.NewTable(enginetest.Specs(commands))
 	if err != nil {
 		t.Fatal(err)
 	}

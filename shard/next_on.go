@@ -12,16 +12,16 @@ import (
 // being upgraded: it has a command more for each way that commands go, here and in
 // gateway/conn. Their numbers are the last ones, which no real command gets.
 var later = []engine.Command{
-	{Row: &nextSetRow, Run: nextSet},
-	{Row: &nextStepRow, Run: func(c *engine.Ctx) { c.Out.Int(1) }},
+	{Spec: &nextSetSpec, Run: nextSet},
+	{Spec: &nextStepSpec, Run: func(c *engine.Ctx) { c.Out.Int(1) }},
 }
 
 var (
-	nextSetRow = command.Row{
+	nextSetSpec = command.Spec{
 		Name: "nextset", Number: command.MaxNumber, Group: command.GroupString, Arity: 3, Flags: command.Write,
 		Keys: command.Key1(command.OW | command.Update), Route: command.RouteSingle,
 	}
-	nextStepRow = command.Row{
+	nextStepSpec = command.Spec{
 		Name: "~nextcount", Number: command.MaxNumber - 1, Group: command.GroupServer, Arity: 1,
 		Flags: command.Internal, Route: command.RouteBroadcast,
 	}

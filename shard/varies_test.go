@@ -13,7 +13,7 @@ import (
 func TestVaryingCommandsSaySo(t *testing.T) {
 	remaining := []string{"ttl", "pttl"} // which a copy has too
 	for _, c := range shard.Commands() {
-		for _, row := range slices.Concat(c.Row.Subs, []*command.Row{c.Row}) {
+		for _, row := range slices.Concat(c.Spec.Subs, []*command.Spec{c.Spec}) {
 			if slices.Contains(row.Tips, "nondeterministic_output") && row.Flags&command.Varies == 0 && !slices.Contains(remaining, row.Name) {
 				t.Errorf("%s: its output is not deterministic, so its row needs the flag Varies", row.Name)
 			}
@@ -22,9 +22,9 @@ func TestVaryingCommandsSaySo(t *testing.T) {
 }
 
 func TestNamesTime(t *testing.T) {
-	rows := map[string]*command.Row{}
+	rows := map[string]*command.Spec{}
 	for _, c := range shard.Commands() {
-		rows[c.Row.Name] = c.Row
+		rows[c.Spec.Name] = c.Spec
 	}
 	for _, c := range []struct {
 		words []string

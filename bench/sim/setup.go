@@ -33,7 +33,7 @@ type Setup struct {
 // NewSetup returns a setup for worlds of so many shards.
 func NewSetup(shards int) (*Setup, error) {
 	engines, spanning := shard.Commands(), programs.Commands()
-	table, err := command.NewTable(topRows(engines, spanning), []*command.Row{&selectRow})
+	table, err := command.NewTable(topLevelSpecs(engines, spanning), []*command.Spec{&selectSpec})
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
@@ -69,7 +69,7 @@ func (s *Setup) find(name string) *command.Info {
 
 // selectRow stands for the gateway's SELECT, the command of a connection that
 // transactions have here.
-var selectRow = command.Row{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
+var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
 // connection runs it.
 type connection struct{}
@@ -86,17 +86,17 @@ func (connection) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.W
 }
 
 // topRows are the rows that are no subcommands of others.
-func topRows(engines []engine.Command, programs []saga.Command) (top []*command.Row) {
-	var all, subs []*command.Row
+func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*command.Spec) {
+	var all, subs []*command.Spec
 	for _, c := range engines {
-		all, subs = append(all, c.Row), append(subs, c.Row.Subs...)
+		all, subs = append(all, c.Spec), append(subs, c.Spec.Subs...)
 	}
 	for _, c := range programs {
-		all, subs = append(all, c.Row), append(subs, c.Row.Subs...)
+		all, subs = append(all, c.Spec), append(subs, c.Spec.Subs...)
 	}
-	for _, row := range all {
-		if !slices.Contains(subs, row) {
-			top = append(top, row)
+	for _, spec := range all {
+		if !slices.Contains(subs, spec) {
+			top = append(top, spec)
 		}
 	}
 	return top

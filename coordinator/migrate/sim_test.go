@@ -449,7 +449,7 @@ func (w *world) check() {
 // lags. At each step at most one node serves, and what was acknowledged is there.
 func TestSimulation(t *testing.T) {
 	commands := shard.Commands()
-	table, err := command.NewTable(enginetest.Rows(commands))
+	table, err := command.NewTable(enginetest.Specs(commands))
 	if err != nil {
 		t.Fatal(err)
 	}

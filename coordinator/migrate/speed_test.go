@@ -42,7 +42,7 @@ const (
 
 func newFlood(t *testing.T, keys, size int) *flood {
 	commands := shard.Commands()
-	table, err := command.NewTable(enginetest.Rows(commands))
+	table, err := command.NewTable(enginetest.Specs(commands))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var bitmapCommands = []saga.Command{{Row: &bitopRow, Run: bitop}}
+var bitmapCommands = []saga.Command{{Spec: &bitopSpec, Run: bitop}}
 
-var bitopRow = command.Row{
+var bitopSpec = command.Spec{
 	Name:       "bitop",
 	Number:     7,
 	Group:      command.GroupBitmap,

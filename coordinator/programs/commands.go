@@ -31,7 +31,7 @@ func always([][]byte) bool { return true }
 
 // holdReplyForSave makes the reply to FLUSHALL wait until the snapshot files no longer hold the deleted keys.
 func holdReplyForSave(t *saga.Tx) {
-	if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Row == &flushallRow {
+	if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Spec == &flushallSpec {
 		if beforeReply := flushed(t.Call); beforeReply != nil {
 			t.HoldReply(beforeReply)
 		}

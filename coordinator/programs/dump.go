@@ -15,13 +15,13 @@ import (
 )
 
 var dumpCommands = []saga.Command{
-	{Row: &dumpRow, Run: dumpKey, Shares: always},
-	{Row: &restoreRow, Run: restore},
-	{Row: &restoreAskingRow, Run: restore},
-	{Row: &migrateRow, Run: migrate, Computes: true},
+	{Spec: &dumpSpec, Run: dumpKey, Shares: always},
+	{Spec: &restoreSpec, Run: restore},
+	{Spec: &restoreAskingSpec, Run: restore},
+	{Spec: &migrateSpec, Run: migrate, Computes: true},
 }
 
-var dumpRow = command.Row{
+var dumpSpec = command.Spec{
 	Name:       "dump",
 	Number:     322,
 	Group:      command.GroupGeneric,
@@ -39,8 +39,8 @@ var dumpRow = command.Row{
 	},
 }
 
-var restoreAskingRow = func() command.Row {
-	r := restoreRow
+var restoreAskingSpec = func() command.Spec {
+	r := restoreSpec
 	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|command.Asking
 	r.SysCmd = true
 	r.Summary = "RESTORE as MIGRATE sends it to another node of a Redis Cluster"
@@ -74,7 +74,7 @@ func dumped(t *saga.Tx, key []byte) (payload []byte, life int64, there bool) {
 	}
 }
 
-var restoreRow = command.Row{
+var restoreSpec = command.Spec{
 	Name:       "restore",
 	Number:     323,
 	Group:      command.GroupGeneric,

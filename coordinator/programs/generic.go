@@ -14,19 +14,19 @@ import (
 )
 
 var genericCommands = []saga.Command{
-	{Row: &copyRow, Run: copyKey, Computes: true, Declares: func(args [][]byte) bool { return len(args) < copyToDB }},
-	{Row: &delRow, Plan: sumOver("~del")},
-	{Row: &existsRow, Plan: sumOver("~exists")},
-	{Row: &moveRow, Run: move, Computes: true},
-	{Row: &renameRow, Run: func(t *saga.Tx) { renameKey(t, false) }},
-	{Row: &renamenxRow, Run: func(t *saga.Tx) { renameKey(t, true) }},
-	{Row: &touchRow, Plan: sumOver("~touch")},
-	{Row: &unlinkRow, Plan: sumOver("~del")},
-	{Row: &generic.ObjectHelpRow, Run: objectHelp},
-	{Row: &generic.MemoryHelpRow, Run: memoryHelp},
+	{Spec: &copySpec, Run: copyKey, Computes: true, Declares: func(args [][]byte) bool { return len(args) < copyToDB }},
+	{Spec: &delSpec, Plan: sumOver("~del")},
+	{Spec: &existsSpec, Plan: sumOver("~exists")},
+	{Spec: &moveSpec, Run: move, Computes: true},
+	{Spec: &renameSpec, Run: func(t *saga.Tx) { renameKey(t, false) }},
+	{Spec: &renamenxSpec, Run: func(t *saga.Tx) { renameKey(t, true) }},
+	{Spec: &touchSpec, Plan: sumOver("~touch")},
+	{Spec: &unlinkSpec, Plan: sumOver("~del")},
+	{Spec: &generic.ObjectHelpSpec, Run: objectHelp},
+	{Spec: &generic.MemoryHelpSpec, Run: memoryHelp},
 }
 
-var delRow = command.Row{
+var delSpec = command.Spec{
 	Name:       "del",
 	Number:     75,
 	Group:      command.GroupGeneric,
@@ -46,7 +46,7 @@ var delRow = command.Row{
 	},
 }
 
-var unlinkRow = command.Row{
+var unlinkSpec = command.Spec{
 	Name:       "unlink",
 	Number:     230,
 	Group:      command.GroupGeneric,
@@ -66,7 +66,7 @@ var unlinkRow = command.Row{
 	},
 }
 
-var existsRow = command.Row{
+var existsSpec = command.Spec{
 	Name:       "exists",
 	Number:     83,
 	Group:      command.GroupGeneric,
@@ -89,7 +89,7 @@ var existsRow = command.Row{
 	},
 }
 
-var touchRow = command.Row{
+var touchSpec = command.Spec{
 	Name:       "touch",
 	Number:     219,
 	Group:      command.GroupGeneric,
@@ -126,7 +126,7 @@ func sumOver(step string) *saga.Plan {
 	}
 }
 
-var renameRow = command.Row{
+var renameSpec = command.Spec{
 	Name:       "rename",
 	Number:     170,
 	Group:      command.GroupGeneric,
@@ -147,7 +147,7 @@ var renameRow = command.Row{
 	},
 }
 
-var renamenxRow = command.Row{
+var renamenxSpec = command.Spec{
 	Name:       "renamenx",
 	Number:     171,
 	Group:      command.GroupGeneric,
@@ -274,7 +274,7 @@ func presentIn(t *saga.Tx, db int, key []byte) bool {
 	return present(t, key)
 }
 
-var moveRow = command.Row{
+var moveSpec = command.Spec{
 	Name:       "move",
 	Number:     139,
 	Group:      command.GroupGeneric,
@@ -327,7 +327,7 @@ func databaseArg(t *saga.Tx, arg []byte) (db int, ok bool) {
 	return 0, false
 }
 
-var copyRow = command.Row{
+var copySpec = command.Spec{
 	Name:       "copy",
 	Number:     70,
 	Group:      command.GroupGeneric,

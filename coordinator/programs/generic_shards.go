@@ -17,13 +17,13 @@ import (
 
 // The programs over all shards.
 var broadcastCommands = []saga.Command{
-	{Row: &dbsizeRow, Run: dbsize, Glance: glanceSize},
-	{Row: &flushallRow, Run: flush("~flushall")},
-	{Row: &flushdbRow, Run: flush("~flushdb")},
-	{Row: &keysRow, Run: keys},
-	{Row: &randomkeyRow, Run: randomkey},
-	{Row: &scanRow, Run: scan, Begins: firstScanned},
-	{Row: &swapdbRow, Run: swapdb},
+	{Spec: &dbsizeSpec, Run: dbsize, Glance: glanceSize},
+	{Spec: &flushallSpec, Run: flush("~flushall")},
+	{Spec: &flushdbSpec, Run: flush("~flushdb")},
+	{Spec: &keysSpec, Run: keys},
+	{Spec: &randomkeySpec, Run: randomkey},
+	{Spec: &scanSpec, Run: scan, Begins: firstScanned},
+	{Spec: &swapdbSpec, Run: swapdb},
 }
 
 // doAll runs one step on every shard that the command is about.
@@ -40,7 +40,7 @@ func doAll(t *saga.Tx, name string, args ...[]byte) []saga.Step {
 	return steps
 }
 
-var dbsizeRow = command.Row{
+var dbsizeSpec = command.Spec{
 	Name:       "dbsize",
 	Number:     71,
 	Group:      command.GroupServer,
@@ -99,7 +99,7 @@ func census(t *saga.Tx) (keys []int64, total, random int64) {
 	return keys, total, random
 }
 
-var flushdbRow = command.Row{
+var flushdbSpec = command.Spec{
 	Name:       "flushdb",
 	Number:     88,
 	Group:      command.GroupServer,
@@ -125,7 +125,7 @@ var flushdbRow = command.Row{
 	},
 }
 
-var flushallRow = command.Row{
+var flushallSpec = command.Spec{
 	Name:       "flushall",
 	Number:     87,
 	Group:      command.GroupServer,
@@ -166,7 +166,7 @@ func flush(step string) saga.Program {
 	}
 }
 
-var swapdbRow = command.Row{
+var swapdbSpec = command.Spec{
 	Name:       "swapdb",
 	Number:     217,
 	Group:      command.GroupServer,
@@ -209,7 +209,7 @@ func swapdb(t *saga.Tx) {
 	t.Out.OK()
 }
 
-var keysRow = command.Row{
+var keysSpec = command.Spec{
 	Name:       "keys",
 	Number:     120,
 	Group:      command.GroupGeneric,
@@ -268,7 +268,7 @@ func expected(written, met, left int) int {
 	return min(written/max(met, 1)*left, maxExpected*written)
 }
 
-var randomkeyRow = command.Row{
+var randomkeySpec = command.Spec{
 	Name:       "randomkey",
 	Number:     167,
 	Group:      command.GroupGeneric,
@@ -331,7 +331,7 @@ func at(number int64, keysOf func(i int) int64) (i int) {
 	return i
 }
 
-var scanRow = command.Row{
+var scanSpec = command.Spec{
 	Name:       "scan",
 	Number:     178,
 	Group:      command.GroupGeneric,

@@ -14,12 +14,12 @@ import (
 )
 
 var geoCommands = []saga.Command{
-	{Row: &georadiusRow, Run: func(t *saga.Tx) { georadius(t, "~georadius", 6) }},
-	{Row: &georadiusbymemberRow, Run: func(t *saga.Tx) { georadius(t, "~georadiusbymember", 5) }},
-	{Row: &geosearchstoreRow, Run: geosearchstore},
+	{Spec: &georadiusSpec, Run: func(t *saga.Tx) { georadius(t, "~georadius", 6) }},
+	{Spec: &georadiusbymemberSpec, Run: func(t *saga.Tx) { georadius(t, "~georadiusbymember", 5) }},
+	{Spec: &geosearchstoreSpec, Run: geosearchstore},
 }
 
-var georadiusRow = command.Row{
+var georadiusSpec = command.Spec{
 	Name:       "georadius",
 	Number:     371,
 	Group:      command.GroupGeo,
@@ -40,7 +40,7 @@ var georadiusRow = command.Row{
 	},
 }
 
-var georadiusbymemberRow = command.Row{
+var georadiusbymemberSpec = command.Spec{
 	Name:       "georadiusbymember",
 	Number:     373,
 	Group:      command.GroupGeo,
@@ -94,7 +94,7 @@ func georadius(t *saga.Tx, step string, options int) {
 	storePlaces(t, into, "georadiusstore", step, t.Args)
 }
 
-var geosearchstoreRow = command.Row{
+var geosearchstoreSpec = command.Spec{
 	Name:       "geosearchstore",
 	Number:     376,
 	Group:      command.GroupGeo,

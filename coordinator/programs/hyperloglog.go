@@ -10,16 +10,16 @@ import (
 
 var hyperloglogCommands = []saga.Command{
 	{
-		Row:    &pfcountRow,
+		Spec:   &pfcountSpec,
 		Plan:   &saga.Plan{Fits: func(c *saga.Call) bool { return len(c.Args) == 2 }, Steps: pfcountOne, Into: true},
 		Run:    pfcount,
 		Shares: func(args [][]byte) bool { return len(args) > 2 },
 	},
-	{Row: &pfmergeRow, Run: pfmerge},
-	{Row: &pfselftestRow, Run: pfselftest},
+	{Spec: &pfmergeSpec, Run: pfmerge},
+	{Spec: &pfselftestSpec, Run: pfselftest},
 }
 
-var pfcountRow = command.Row{
+var pfcountSpec = command.Spec{
 	Name:       "pfcount",
 	Number:     361,
 	Group:      command.GroupHyperLogLog,
@@ -56,7 +56,7 @@ func pfcount(t *saga.Tx) {
 	}
 }
 
-var pfmergeRow = command.Row{
+var pfmergeSpec = command.Spec{
 	Name:       "pfmerge",
 	Number:     363,
 	Group:      command.GroupHyperLogLog,
@@ -111,7 +111,7 @@ func unite(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
 	return union, true
 }
 
-var pfselftestRow = command.Row{
+var pfselftestSpec = command.Spec{
 	Name:       "pfselftest",
 	Number:     366,
 	Group:      command.GroupHyperLogLog,

@@ -8,14 +8,14 @@ import (
 
 // The commands on several lists, and those that wait for an element.
 var listCommands = []saga.Command{
-	{Row: &blmoveRow, Run: blmove},
-	{Row: &blmpopRow, Run: blmpop},
-	{Row: &blpopRow, Run: blpop},
-	{Row: &brpopRow, Run: brpop},
-	{Row: &brpoplpushRow, Run: brpoplpush},
-	{Row: &lmoveRow, Run: lmove, Repeat: lmoveMany},
-	{Row: &lmpopRow, Run: lmpop},
-	{Row: &rpoplpushRow, Run: rpoplpush, Repeat: rpoplpushMany},
+	{Spec: &blmoveSpec, Run: blmove},
+	{Spec: &blmpopSpec, Run: blmpop},
+	{Spec: &blpopSpec, Run: blpop},
+	{Spec: &brpopSpec, Run: brpop},
+	{Spec: &brpoplpushSpec, Run: brpoplpush},
+	{Spec: &lmoveSpec, Run: lmove, Repeat: lmoveMany},
+	{Spec: &lmpopSpec, Run: lmpop},
+	{Spec: &rpoplpushSpec, Run: rpoplpush, Repeat: rpoplpushMany},
 }
 
 // listEnd is one of a list's two ends: its word, and the commands that work there.

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var blpopRow = command.Row{
+var blpopSpec = command.Spec{
 	Name:       "blpop",
 	Number:     11,
 	Group:      command.GroupList,
@@ -33,7 +33,7 @@ var blpopRow = command.Row{
 	},
 }
 
-var brpopRow = command.Row{
+var brpopSpec = command.Spec{
 	Name:       "brpop",
 	Number:     12,
 	Group:      command.GroupList,
@@ -56,7 +56,7 @@ var brpopRow = command.Row{
 	},
 }
 
-var blmoveRow = command.Row{
+var blmoveSpec = command.Spec{
 	Name:       "blmove",
 	Number:     9,
 	Group:      command.GroupList,
@@ -86,7 +86,7 @@ var blmoveRow = command.Row{
 	},
 }
 
-var brpoplpushRow = command.Row{
+var brpoplpushSpec = command.Spec{
 	Name:       "brpoplpush",
 	Number:     13,
 	Group:      command.GroupList,

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lmoveRow = command.Row{
+var lmoveSpec = command.Spec{
 	Name:       "lmove",
 	Number:     125,
 	Group:      command.GroupList,
@@ -40,7 +40,7 @@ var lmoveRow = command.Row{
 	},
 }
 
-var rpoplpushRow = command.Row{
+var rpoplpushSpec = command.Spec{
 	Name:       "rpoplpush",
 	Number:     174,
 	Group:      command.GroupList,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lmpopRow = command.Row{
+var lmpopSpec = command.Spec{
 	Name:       "lmpop",
 	Number:     126,
 	Group:      command.GroupList,
@@ -33,7 +33,7 @@ var lmpopRow = command.Row{
 	},
 }
 
-var blmpopRow = command.Row{
+var blmpopSpec = command.Spec{
 	Name:       "blmpop",
 	Number:     10,
 	Group:      command.GroupList,

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var migrateRow = command.Row{
+var migrateSpec = command.Spec{
 	Name:       "migrate",
 	Number:     325,
 	Group:      command.GroupGeneric,

@@ -40,7 +40,7 @@ func (n *localEffects) Notify(db int, _ engine.Class, event string, key []byte) 
 func (n *localEffects) Wound(engine.SagaID) {}
 
 // selectRow stands for the gateway's SELECT.
-var selectRow = command.Row{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
+var selectRow = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
 // localConn stands for a gateway's connection.
 type localConn struct{}
@@ -55,12 +55,12 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Helper()
 	n := &localNode{t: t, config: engine.DefaultConfig(), now: enginetest.StartTime, proto: reply.RESP2}
 	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
-	var rows []*command.Row
+	var rows []*command.Spec
 	for _, c := range Commands() {
-		rows = append(rows, c.Row)
+		rows = append(rows, c.Spec)
 	}
-	mine := enginetest.Rows(shard.Commands())
-	table, err := command.NewTable(mine, topLevel(rows), []*command.Row{&selectRow})
+	mine := enginetest.Specs(shard.Commands())
+	table, err := command.NewTable(mine, topLevel(rows), []*command.Spec{&selectRow})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,9 +90,9 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 }
 
 // topLevel leaves out subcommands whose containers are elsewhere.
-func topLevel(rows []*command.Row) (top []*command.Row) {
+func topLevel(rows []*command.Spec) (top []*command.Spec) {
 	for _, r := range rows {
-		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool { return slices.Contains(c.Row.Subs, r) })
+		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool { return slices.Contains(c.Spec.Subs, r) })
 		if !contained {
 			top = append(top, r)
 		}

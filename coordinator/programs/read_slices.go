@@ -15,12 +15,12 @@ import (
 // command. It goes in slices, see Slices.
 const LongRead = "~longread"
 
-var longReadRow = command.Row{
+var longReadSpec = command.Spec{
 	Name: LongRead, Number: 469, Group: command.GroupGeneric, Arity: -2, Flags: command.ReadOnly | command.Internal,
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSaga,
 }
 
-var readCommands = []saga.Command{{Row: &longReadRow, Run: longRead, Shares: always}}
+var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, Shares: always}}
 
 func longRead(t *saga.Tx) {
 	t.Way().LeaveLoop()

@@ -7,14 +7,14 @@ import (
 )
 
 var setCommands = []saga.Command{
-	{Row: &sdiffRow, Run: sdiff, Shares: always},
-	{Row: &sdiffstoreRow, Run: sdiffstore},
-	{Row: &sinterRow, Run: sinter, Shares: always},
-	{Row: &sintercardRow, Run: sintercard, Shares: always},
-	{Row: &sinterstoreRow, Run: sinterstore},
-	{Row: &smoveRow, Run: smove},
-	{Row: &sunionRow, Run: sunion, Shares: always},
-	{Row: &sunionstoreRow, Run: sunionstore},
+	{Spec: &sdiffSpec, Run: sdiff, Shares: always},
+	{Spec: &sdiffstoreSpec, Run: sdiffstore},
+	{Spec: &sinterSpec, Run: sinter, Shares: always},
+	{Spec: &sintercardSpec, Run: sintercard, Shares: always},
+	{Spec: &sinterstoreSpec, Run: sinterstore},
+	{Spec: &smoveSpec, Run: smove},
+	{Spec: &sunionSpec, Run: sunion, Shares: always},
+	{Spec: &sunionstoreSpec, Run: sunionstore},
 }
 
 // setReplied tells whether b is a step's answer and not an error, which it

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/set"
 )
 
-var sdiffRow = command.Row{
+var sdiffSpec = command.Spec{
 	Name:       "sdiff",
 	Number:     187,
 	Group:      command.GroupSet,
@@ -30,7 +30,7 @@ var sdiffRow = command.Row{
 	},
 }
 
-var sdiffstoreRow = command.Row{
+var sdiffstoreSpec = command.Spec{
 	Name:       "sdiffstore",
 	Number:     188,
 	Group:      command.GroupSet,

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/set"
 )
 
-var sinterRow = command.Row{
+var sinterSpec = command.Spec{
 	Name:       "sinter",
 	Number:     196,
 	Group:      command.GroupSet,
@@ -33,7 +33,7 @@ var sinterRow = command.Row{
 	},
 }
 
-var sintercardRow = command.Row{
+var sintercardSpec = command.Spec{
 	Name:       "sintercard",
 	Number:     197,
 	Group:      command.GroupSet,
@@ -54,7 +54,7 @@ var sintercardRow = command.Row{
 	},
 }
 
-var sinterstoreRow = command.Row{
+var sinterstoreSpec = command.Spec{
 	Name:       "sinterstore",
 	Number:     198,
 	Group:      command.GroupSet,

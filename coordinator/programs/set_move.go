@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var smoveRow = command.Row{
+var smoveSpec = command.Spec{
 	Name:       "smove",
 	Number:     202,
 	Group:      command.GroupSet,

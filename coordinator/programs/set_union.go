@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/set"
 )
 
-var sunionRow = command.Row{
+var sunionSpec = command.Spec{
 	Name:       "sunion",
 	Number:     214,
 	Group:      command.GroupSet,
@@ -31,7 +31,7 @@ var sunionRow = command.Row{
 	},
 }
 
-var sunionstoreRow = command.Row{
+var sunionstoreSpec = command.Spec{
 	Name:       "sunionstore",
 	Number:     215,
 	Group:      command.GroupSet,

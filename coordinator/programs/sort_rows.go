@@ -11,11 +11,11 @@ import (
 )
 
 var sortCommands = []saga.Command{
-	{Row: &sortRow, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
-	{Row: &sortRoRow, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
+	{Spec: &sortSpec, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
+	{Spec: &sortRoSpec, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
 }
 
-var sortRow = command.Row{
+var sortSpec = command.Spec{
 	Name:       "sort",
 	Number:     203,
 	Group:      command.GroupGeneric,
@@ -33,7 +33,7 @@ var sortRow = command.Row{
 	Args:  append(sortArgs[:len(sortArgs):len(sortArgs)], command.Arg{Name: "destination", Type: command.ArgKey, KeySpec: 2, Token: "STORE", Optional: true}),
 }
 
-var sortRoRow = command.Row{
+var sortRoSpec = command.Spec{
 	Name:       "sort_ro",
 	Number:     204,
 	Group:      command.GroupGeneric,

@@ -9,13 +9,13 @@ import (
 
 // The commands on several streams, and those that have no key.
 var streamCommands = []saga.Command{
-	{Row: &xreadRow, Run: xread, Shares: onlyLooks},
-	{Row: &xreadgroupRow, Run: xreadgroup},
-	{Row: &stream.XgroupHelpRow, Run: xgroupHelp},
-	{Row: &stream.XinfoHelpRow, Run: xinfoHelp},
+	{Spec: &xreadSpec, Run: xread, Shares: onlyLooks},
+	{Spec: &xreadgroupSpec, Run: xreadgroup},
+	{Spec: &stream.XgroupHelpSpec, Run: xgroupHelp},
+	{Spec: &stream.XinfoHelpSpec, Run: xinfoHelp},
 }
 
-var xreadRow = command.Row{
+var xreadSpec = command.Spec{
 	Name:       "xread",
 	Number:     351,
 	Group:      command.GroupStream,
@@ -39,7 +39,7 @@ var xreadRow = command.Row{
 	},
 }
 
-var xreadgroupRow = command.Row{
+var xreadgroupSpec = command.Spec{
 	Name:       "xreadgroup",
 	Number:     352,
 	Group:      command.GroupStream,

@@ -9,13 +9,13 @@ import (
 )
 
 var stringCommands = []saga.Command{
-	{Row: &lcsRow, Run: lcs, Shares: always},
-	{Row: &mgetRow, Plan: &saga.Plan{Steps: mget, Into: true}},
-	{Row: &msetRow, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
-	{Row: &msetnxRow, Run: msetnx},
+	{Spec: &lcsSpec, Run: lcs, Shares: always},
+	{Spec: &mgetSpec, Plan: &saga.Plan{Steps: mget, Into: true}},
+	{Spec: &msetSpec, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
+	{Spec: &msetnxSpec, Run: msetnx},
 }
 
-var mgetRow = command.Row{
+var mgetSpec = command.Spec{
 	Name:       "mget",
 	Number:     138,
 	Group:      command.GroupString,
@@ -46,7 +46,7 @@ func mget(t *saga.Tx) []saga.Step {
 	return steps
 }
 
-var msetRow = command.Row{
+var msetSpec = command.Spec{
 	Name:       "mset",
 	Number:     140,
 	Group:      command.GroupString,
@@ -89,7 +89,7 @@ func setAll(t *saga.Tx) []saga.Step {
 	return steps
 }
 
-var msetnxRow = command.Row{
+var msetnxSpec = command.Spec{
 	Name:       "msetnx",
 	Number:     141,
 	Group:      command.GroupString,
@@ -131,7 +131,7 @@ func msetnx(t *saga.Tx) {
 	t.Out.Int(1)
 }
 
-var lcsRow = command.Row{
+var lcsSpec = command.Spec{
 	Name:       "lcs",
 	Number:     121,
 	Group:      command.GroupString,

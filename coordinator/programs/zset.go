@@ -3,16 +3,16 @@ package programs
 import "github.com/troupedb/troupe/coordinator/saga"
 
 var zsetCommands = []saga.Command{
-	{Row: &bzmpopRow, Run: bzmpop},
-	{Row: &bzpopmaxRow, Run: bzpopmax},
-	{Row: &bzpopminRow, Run: bzpopmin},
-	{Row: &zdiffRow, Run: zdiff, Shares: always},
-	{Row: &zdiffstoreRow, Run: zdiffstore},
-	{Row: &zinterRow, Run: zinter, Shares: always},
-	{Row: &zintercardRow, Run: zintercard, Shares: always},
-	{Row: &zinterstoreRow, Run: zinterstore},
-	{Row: &zmpopRow, Run: zmpop},
-	{Row: &zrangestoreRow, Run: zrangestore},
-	{Row: &zunionRow, Run: zunion, Shares: always},
-	{Row: &zunionstoreRow, Run: zunionstore},
+	{Spec: &bzmpopSpec, Run: bzmpop},
+	{Spec: &bzpopmaxSpec, Run: bzpopmax},
+	{Spec: &bzpopminSpec, Run: bzpopmin},
+	{Spec: &zdiffSpec, Run: zdiff, Shares: always},
+	{Spec: &zdiffstoreSpec, Run: zdiffstore},
+	{Spec: &zinterSpec, Run: zinter, Shares: always},
+	{Spec: &zintercardSpec, Run: zintercard, Shares: always},
+	{Spec: &zinterstoreSpec, Run: zinterstore},
+	{Spec: &zmpopSpec, Run: zmpop},
+	{Spec: &zrangestoreSpec, Run: zrangestore},
+	{Spec: &zunionSpec, Run: zunion, Shares: always},
+	{Spec: &zunionstoreSpec, Run: zunionstore},
 }

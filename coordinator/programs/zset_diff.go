@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var zdiffRow = command.Row{
+var zdiffSpec = command.Spec{
 	Name:       "zdiff",
 	Number:     237,
 	Group:      command.GroupSortedSet,
@@ -26,7 +26,7 @@ var zdiffRow = command.Row{
 	},
 }
 
-var zdiffstoreRow = command.Row{
+var zdiffstoreSpec = command.Spec{
 	Name:       "zdiffstore",
 	Number:     238,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var zinterRow = command.Row{
+var zinterSpec = command.Spec{
 	Name:       "zinter",
 	Number:     240,
 	Group:      command.GroupSortedSet,
@@ -32,7 +32,7 @@ var zinterRow = command.Row{
 	},
 }
 
-var zinterstoreRow = command.Row{
+var zinterstoreSpec = command.Spec{
 	Name:       "zinterstore",
 	Number:     242,
 	Group:      command.GroupSortedSet,
@@ -60,7 +60,7 @@ var zinterstoreRow = command.Row{
 	},
 }
 
-var zintercardRow = command.Row{
+var zintercardSpec = command.Spec{
 	Name:       "zintercard",
 	Number:     241,
 	Group:      command.GroupSortedSet,

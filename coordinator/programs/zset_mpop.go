@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/zset"
 )
 
-var zmpopRow = command.Row{
+var zmpopSpec = command.Spec{
 	Name:       "zmpop",
 	Number:     244,
 	Group:      command.GroupSortedSet,
@@ -34,7 +34,7 @@ var zmpopRow = command.Row{
 	},
 }
 
-var bzmpopRow = command.Row{
+var bzmpopSpec = command.Spec{
 	Name:       "bzmpop",
 	Number:     14,
 	Group:      command.GroupSortedSet,

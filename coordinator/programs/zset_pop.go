@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/zset"
 )
 
-var bzpopminRow = command.Row{
+var bzpopminSpec = command.Spec{
 	Name:       "bzpopmin",
 	Number:     16,
 	Group:      command.GroupSortedSet,
@@ -33,7 +33,7 @@ var bzpopminRow = command.Row{
 	},
 }
 
-var bzpopmaxRow = command.Row{
+var bzpopmaxSpec = command.Spec{
 	Name:       "bzpopmax",
 	Number:     15,
 	Group:      command.GroupSortedSet,

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/zset"
 )
 
-var zrangestoreRow = command.Row{
+var zrangestoreSpec = command.Spec{
 	Name:       "zrangestore",
 	Number:     252,
 	Group:      command.GroupSortedSet,

@@ -41,12 +41,12 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	t.Helper()
 	n := &zsetNode{t: t, config: engine.DefaultConfig(), proto: reply.RESP2, now: 1e12}
 	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
-	var rows []*command.Row
+	var rows []*command.Spec
 	for _, c := range shard.Commands() {
-		rows = append(rows, c.Row)
+		rows = append(rows, c.Spec)
 	}
 	for _, c := range Commands() {
-		rows = append(rows, c.Row)
+		rows = append(rows, c.Spec)
 	}
 	table, err := command.NewTable(topRows(rows))
 	if err != nil {
@@ -68,8 +68,8 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 }
 
 // topRows leaves out the rows that come with their containers.
-func topRows(rows []*command.Row) (top []*command.Row) {
-	sub := map[*command.Row]bool{}
+func topRows(rows []*command.Spec) (top []*command.Spec) {
+	sub := map[*command.Spec]bool{}
 	for _, r := range rows {
 		for _, s := range r.Subs {
 			sub[s] = true

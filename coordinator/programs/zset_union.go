@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var zunionRow = command.Row{
+var zunionSpec = command.Spec{
 	Name:       "zunion",
 	Number:     264,
 	Group:      command.GroupSortedSet,
@@ -32,7 +32,7 @@ var zunionRow = command.Row{
 	},
 }
 
-var zunionstoreRow = command.Row{
+var zunionstoreSpec = command.Spec{
 	Name:       "zunionstore",
 	Number:     265,
 	Group:      command.GroupSortedSet,

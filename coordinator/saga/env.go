@@ -109,13 +109,13 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 		},
 		workspaces: make(chan *workspace, keptWorkspaces),
 	}
-	byRow := map[*command.Row]Command{}
+	bySpec := map[*command.Spec]Command{}
 	for _, c := range commands {
-		byRow[c.Row] = c
+		bySpec[c.Spec] = c
 	}
 	for _, info := range table.All() {
 		e.byName[info.FullName] = info
-		c := byRow[info.Row]
+		c := bySpec[info.Spec]
 		e.glances[info.ID] = c.Glance
 		if e.programs[info.ID], e.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
 			e.programs[info.ID] = c.Plan.run

@@ -173,12 +173,12 @@ func unwind(err error) {
 // FlagsOf returns the flags of a command with these words. For scripts and functions they depend on what these declare.
 func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	var req script.Request
-	switch cmd.Row {
-	case &evalRow, &evalRoRow:
+	switch cmd.Spec {
+	case &evalSpec, &evalRoSpec:
 		req.Body = args[1]
-	case &evalshaRow, &evalshaRoRow:
+	case &evalshaSpec, &evalshaRoSpec:
 		req.SHA = args[1]
-	case &fcallRow, &fcallRoRow:
+	case &fcallSpec, &fcallRoSpec:
 		req.Function = e.Scripts.Functions().Find(args[1])
 	default:
 		return cmd.Flags

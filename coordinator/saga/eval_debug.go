@@ -8,7 +8,7 @@ import (
 
 // Evaluates tells whether a command is EVAL, or one of its kin that runs a script and not a function.
 func Evaluates(cmd *command.Info) bool {
-	return cmd.Row == &evalRow || cmd.Row == &evalRoRow || cmd.Row == &evalshaRow || cmd.Row == &evalshaRoRow
+	return cmd.Spec == &evalSpec || cmd.Spec == &evalRoSpec || cmd.Spec == &evalshaSpec || cmd.Spec == &evalshaRoSpec
 }
 
 // Proxy carries out the commands of a script that runs outside of its saga, as one does that is debugged. It is for a program

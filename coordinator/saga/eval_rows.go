@@ -3,15 +3,15 @@ package saga
 import "github.com/troupedb/troupe/shard/command"
 
 var evalCommands = []Command{
-	{Row: &evalRow, Run: eval, Computes: true, Hurries: true, Workspace: true},
-	{Row: &evalRoRow, Run: eval, Computes: true, Hurries: true, Workspace: true},
-	{Row: &evalshaRow, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
-	{Row: &evalshaRoRow, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
-	{Row: &fcallRow, Run: fcall, Computes: true, Hurries: true, Workspace: true},
-	{Row: &fcallRoRow, Run: fcall, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &evalSpec, Run: eval, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &evalRoSpec, Run: eval, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &evalshaSpec, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &evalshaRoSpec, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &fcallSpec, Run: fcall, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &fcallRoSpec, Run: fcall, Computes: true, Hurries: true, Workspace: true},
 }
 
-var evalRow = command.Row{
+var evalSpec = command.Spec{
 	Name:       "eval",
 	Number:     78,
 	Group:      command.GroupScripting,
@@ -33,7 +33,7 @@ var evalRow = command.Row{
 	},
 }
 
-var evalshaRow = command.Row{
+var evalshaSpec = command.Spec{
 	Name:       "evalsha",
 	Number:     80,
 	Group:      command.GroupScripting,
@@ -55,7 +55,7 @@ var evalshaRow = command.Row{
 	},
 }
 
-var evalRoRow = command.Row{
+var evalRoSpec = command.Spec{
 	Name:       "eval_ro",
 	Number:     79,
 	Group:      command.GroupScripting,
@@ -77,7 +77,7 @@ var evalRoRow = command.Row{
 	},
 }
 
-var evalshaRoRow = command.Row{
+var evalshaRoSpec = command.Spec{
 	Name:       "evalsha_ro",
 	Number:     81,
 	Group:      command.GroupScripting,
@@ -99,7 +99,7 @@ var evalshaRoRow = command.Row{
 	},
 }
 
-var fcallRow = command.Row{
+var fcallSpec = command.Spec{
 	Name:       "fcall",
 	Number:     510,
 	Group:      command.GroupScripting,
@@ -121,7 +121,7 @@ var fcallRow = command.Row{
 	},
 }
 
-var fcallRoRow = command.Row{
+var fcallRoSpec = command.Spec{
 	Name:       "fcall_ro",
 	Number:     511,
 	Group:      command.GroupScripting,

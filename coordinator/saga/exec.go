@@ -8,12 +8,12 @@ import (
 )
 
 var transactionCommands = []Command{
-	{Row: &execRow, Run: transaction, Plan: &Plan{Fits: plain, Steps: queued, Into: true}},
+	{Spec: &execSpec, Run: transaction, Plan: &Plan{Fits: plain, Steps: queued, Into: true}},
 }
 
 // execRow is the command that a gateway calls for EXEC, with the connection's queue. EXEC's own row
 // is the gateway's.
-var execRow = command.Row{
+var execSpec = command.Spec{
 	Name:   ExecName,
 	Number: 274,
 	Group:  command.GroupTransactions,

@@ -37,12 +37,12 @@ const (
 )
 
 var batchCommands = []Command{
-	{Row: &batchSpec, Plan: &Plan{Fits: planned, Steps: batchSteps, Reply: together}, Run: runInterleaved},
-	{Row: &repeatRow, Run: repeated},
-	{Row: &scriptsRow, Run: runScripts, Workspace: true},
+	{Spec: &batchSpec, Plan: &Plan{Fits: planned, Steps: batchSteps, Reply: together}, Run: runInterleaved},
+	{Spec: &repeatSpec, Run: repeated},
+	{Spec: &scriptsSpec, Run: runScripts, Workspace: true},
 }
 
-var repeatRow = command.Row{
+var repeatSpec = command.Spec{
 	Name:   repeatName,
 	Number: 330,
 	Group:  command.GroupTransactions,
@@ -51,7 +51,7 @@ var repeatRow = command.Row{
 	Route:  command.RouteSaga,
 }
 
-var batchSpec = command.Row{
+var batchSpec = command.Spec{
 	Name:   batchName,
 	Number: 281,
 	Group:  command.GroupTransactions,

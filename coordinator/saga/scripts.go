@@ -8,7 +8,7 @@ import "github.com/troupedb/troupe/shard/command"
 
 const scriptsName = "~scripts"
 
-var scriptsRow = command.Row{
+var scriptsSpec = command.Spec{
 	Name:   scriptsName,
 	Number: 600,
 	Group:  command.GroupTransactions,

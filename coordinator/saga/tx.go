@@ -18,7 +18,7 @@ type Program func(t *Tx)
 
 // Command joins a row to its program.
 type Command struct {
-	Row *command.Row
+	Spec *command.Spec
 	// Run carries the command out. It may be nil if Plan fits every call.
 	Run  Program
 	Plan *Plan

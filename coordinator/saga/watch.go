@@ -8,9 +8,9 @@ const (
 	WatchName = "~watchkeys"
 )
 
-var watchCommands = []Command{{Row: &watchKeysRow, Run: watchKeys}}
+var watchCommands = []Command{{Spec: &watchKeysSpec, Run: watchKeys}}
 
-var watchKeysRow = command.Row{
+var watchKeysSpec = command.Spec{
 	Name:   WatchName,
 	Number: 312,
 	Group:  command.GroupTransactions,

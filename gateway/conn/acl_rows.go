@@ -7,25 +7,25 @@ import (
 
 // Commands that only read users have a Here as well, so that a transaction runs them in order with those that change users.
 var aclCommands = []session.Command{
-	{Row: &aclRow},
-	{Row: &aclCatRow, Run: aclCat},
-	{Row: &aclDeluserRow, Run: aclDeluser, Here: aclEpochHere},
-	{Row: &aclDryrunRow, Run: aclDryrun, Here: aclEpochHere},
-	{Row: &aclGenpassRow, Run: aclGenpass},
-	{Row: &aclGetuserRow, Run: aclGetuser, Here: aclEpochHere},
-	{Row: &aclHelpRow, Run: aclHelp},
-	{Row: &aclListRow, Run: aclList, Here: aclEpochHere},
-	{Row: &aclLoadRow, Run: aclLoad, Here: aclEpochHere},
-	{Row: &aclLogRow, Run: aclLog, Here: aclLogHere},
-	{Row: &aclSaveRow, Run: aclSave, Here: aclSaveHere},
-	{Row: &aclSetuserRow, Run: aclSetuser, Here: aclEpochHere},
-	{Row: &aclUsersRow, Run: aclUsers, Here: aclEpochHere},
-	{Row: &aclWhoamiRow, Run: aclWhoami},
+	{Spec: &aclSpec},
+	{Spec: &aclCatSpec, Run: aclCat},
+	{Spec: &aclDeluserSpec, Run: aclDeluser, Here: aclEpochHere},
+	{Spec: &aclDryrunSpec, Run: aclDryrun, Here: aclEpochHere},
+	{Spec: &aclGenpassSpec, Run: aclGenpass},
+	{Spec: &aclGetuserSpec, Run: aclGetuser, Here: aclEpochHere},
+	{Spec: &aclHelpSpec, Run: aclHelp},
+	{Spec: &aclListSpec, Run: aclList, Here: aclEpochHere},
+	{Spec: &aclLoadSpec, Run: aclLoad, Here: aclEpochHere},
+	{Spec: &aclLogSpec, Run: aclLog, Here: aclLogHere},
+	{Spec: &aclSaveSpec, Run: aclSave, Here: aclSaveHere},
+	{Spec: &aclSetuserSpec, Run: aclSetuser, Here: aclEpochHere},
+	{Spec: &aclUsersSpec, Run: aclUsers, Here: aclEpochHere},
+	{Spec: &aclWhoamiSpec, Run: aclWhoami},
 }
 
 const aclFlags = command.NoScript | command.Loading | command.Stale
 
-var aclRow = command.Row{
+var aclSpec = command.Spec{
 	Name:       "acl",
 	Number:     560,
 	Group:      command.GroupServer,
@@ -34,13 +34,13 @@ var aclRow = command.Row{
 	Complexity: "That of the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&aclCatRow, &aclDeluserRow, &aclDryrunRow, &aclGenpassRow, &aclGetuserRow, &aclHelpRow, &aclListRow,
-		&aclLoadRow, &aclLogRow, &aclSaveRow, &aclSetuserRow, &aclUsersRow, &aclWhoamiRow,
+	Subs: []*command.Spec{
+		&aclCatSpec, &aclDeluserSpec, &aclDryrunSpec, &aclGenpassSpec, &aclGetuserSpec, &aclHelpSpec, &aclListSpec,
+		&aclLoadSpec, &aclLogSpec, &aclSaveSpec, &aclSetuserSpec, &aclUsersSpec, &aclWhoamiSpec,
 	},
 }
 
-var aclCatRow = command.Row{
+var aclCatSpec = command.Spec{
 	Name:       "cat",
 	Number:     561,
 	Group:      command.GroupServer,
@@ -55,7 +55,7 @@ var aclCatRow = command.Row{
 	},
 }
 
-var aclDeluserRow = command.Row{
+var aclDeluserSpec = command.Spec{
 	Name:       "deluser",
 	Number:     562,
 	Group:      command.GroupServer,
@@ -70,7 +70,7 @@ var aclDeluserRow = command.Row{
 	},
 }
 
-var aclDryrunRow = command.Row{
+var aclDryrunSpec = command.Spec{
 	Name:       "dryrun",
 	Number:     563,
 	Group:      command.GroupServer,
@@ -87,7 +87,7 @@ var aclDryrunRow = command.Row{
 	},
 }
 
-var aclGenpassRow = command.Row{
+var aclGenpassSpec = command.Spec{
 	Name:       "genpass",
 	Number:     564,
 	Group:      command.GroupServer,
@@ -102,7 +102,7 @@ var aclGenpassRow = command.Row{
 	},
 }
 
-var aclGetuserRow = command.Row{
+var aclGetuserSpec = command.Spec{
 	Name:       "getuser",
 	Number:     565,
 	Group:      command.GroupServer,
@@ -121,7 +121,7 @@ var aclGetuserRow = command.Row{
 	},
 }
 
-var aclHelpRow = command.Row{
+var aclHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     566,
 	Group:      command.GroupServer,
@@ -133,7 +133,7 @@ var aclHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var aclListRow = command.Row{
+var aclListSpec = command.Spec{
 	Name:       "list",
 	Number:     567,
 	Group:      command.GroupServer,
@@ -145,7 +145,7 @@ var aclListRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var aclLoadRow = command.Row{
+var aclLoadSpec = command.Spec{
 	Name:       "load",
 	Number:     568,
 	Group:      command.GroupServer,
@@ -157,7 +157,7 @@ var aclLoadRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var aclLogRow = command.Row{
+var aclLogSpec = command.Spec{
 	Name:       "log",
 	Number:     569,
 	Group:      command.GroupServer,
@@ -176,7 +176,7 @@ var aclLogRow = command.Row{
 	},
 }
 
-var aclSaveRow = command.Row{
+var aclSaveSpec = command.Spec{
 	Name:       "save",
 	Number:     570,
 	Group:      command.GroupServer,
@@ -188,7 +188,7 @@ var aclSaveRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var aclSetuserRow = command.Row{
+var aclSetuserSpec = command.Spec{
 	Name:       "setuser",
 	Number:     571,
 	Group:      command.GroupServer,
@@ -208,7 +208,7 @@ var aclSetuserRow = command.Row{
 	},
 }
 
-var aclUsersRow = command.Row{
+var aclUsersSpec = command.Spec{
 	Name:       "users",
 	Number:     572,
 	Group:      command.GroupServer,
@@ -220,7 +220,7 @@ var aclUsersRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var aclWhoamiRow = command.Row{
+var aclWhoamiSpec = command.Spec{
 	Name:       "whoami",
 	Number:     573,
 	Group:      command.GroupServer,

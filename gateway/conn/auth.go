@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var authRow = command.Row{
+var authSpec = command.Spec{
 	Name:       "auth",
 	Number:     3,
 	Group:      command.GroupConnection,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var clientRow = command.Row{
+var clientSpec = command.Spec{
 	Name:       "client",
 	Number:     17,
 	Group:      command.GroupConnection,
@@ -15,29 +15,29 @@ var clientRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&tracking.CachingRow,
-		&clientGetnameRow,
-		&tracking.GetredirRow,
-		&clientHelpRow,
-		&clientIdRow,
-		&clientInfoRow,
-		&clientKillRow,
-		&clientListRow,
-		&clientNoEvictRow,
-		&clientNoTouchRow,
-		&clientPauseRow,
-		&clientReplyRow,
-		&clientSetinfoRow,
-		&clientSetnameRow,
-		&tracking.Row,
-		&tracking.InfoRow,
-		&clientUnblockRow,
-		&clientUnpauseRow,
+	Subs: []*command.Spec{
+		&tracking.CachingSpec,
+		&clientGetnameSpec,
+		&tracking.GetredirSpec,
+		&clientHelpSpec,
+		&clientIDSpec,
+		&clientInfoSpec,
+		&clientKillSpec,
+		&clientListSpec,
+		&clientNoEvictSpec,
+		&clientNoTouchSpec,
+		&clientPauseSpec,
+		&clientReplySpec,
+		&clientSetinfoSpec,
+		&clientSetnameSpec,
+		&tracking.TrackingSpec,
+		&tracking.TrackingInfoSpec,
+		&clientUnblockSpec,
+		&clientUnpauseSpec,
 	},
 }
 
-var clientHelpRow = command.Row{
+var clientHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     19,
 	Group:      command.GroupConnection,

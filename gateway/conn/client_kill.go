@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var clientKillRow = command.Row{
+var clientKillSpec = command.Spec{
 	Name:       "kill",
 	Number:     22,
 	Group:      command.GroupConnection,

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var clientInfoRow = command.Row{
+var clientInfoSpec = command.Spec{
 	Name:       "info",
 	Number:     21,
 	Group:      command.GroupConnection,
@@ -32,7 +32,7 @@ var clientInfoRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clientListRow = command.Row{
+var clientListSpec = command.Spec{
 	Name:       "list",
 	Number:     23,
 	Group:      command.GroupConnection,

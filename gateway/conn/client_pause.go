@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var clientPauseRow = command.Row{
+var clientPauseSpec = command.Spec{
 	Name:       "pause",
 	Number:     397,
 	Group:      command.GroupConnection,
@@ -32,7 +32,7 @@ var clientPauseRow = command.Row{
 	},
 }
 
-var clientUnpauseRow = command.Row{
+var clientUnpauseSpec = command.Spec{
 	Name:       "unpause",
 	Number:     398,
 	Group:      command.GroupConnection,

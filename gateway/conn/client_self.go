@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var clientGetnameRow = command.Row{
+var clientGetnameSpec = command.Spec{
 	Name:       "getname",
 	Number:     18,
 	Group:      command.GroupConnection,
@@ -21,7 +21,7 @@ var clientGetnameRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clientIdRow = command.Row{
+var clientIDSpec = command.Spec{
 	Name:       "id",
 	Number:     20,
 	Group:      command.GroupConnection,
@@ -34,7 +34,7 @@ var clientIdRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clientNoEvictRow = command.Row{
+var clientNoEvictSpec = command.Spec{
 	Name:       "no-evict",
 	Number:     24,
 	Group:      command.GroupConnection,
@@ -54,7 +54,7 @@ var clientNoEvictRow = command.Row{
 }
 
 // clientNoTouchRow is of Redis 7.2.
-var clientNoTouchRow = command.Row{
+var clientNoTouchSpec = command.Spec{
 	Name:       "no-touch",
 	Number:     414,
 	Group:      command.GroupConnection,
@@ -65,10 +65,10 @@ var clientNoTouchRow = command.Row{
 	Flags:      command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
-	Args:       clientNoEvictRow.Args,
+	Args:       clientNoEvictSpec.Args,
 }
 
-var clientReplyRow = command.Row{
+var clientReplySpec = command.Spec{
 	Name:       "reply",
 	Number:     25,
 	Group:      command.GroupConnection,
@@ -88,7 +88,7 @@ var clientReplyRow = command.Row{
 	},
 }
 
-var clientSetnameRow = command.Row{
+var clientSetnameSpec = command.Spec{
 	Name:       "setname",
 	Number:     26,
 	Group:      command.GroupConnection,

@@ -9,7 +9,7 @@ import (
 )
 
 // clientSetinfoRow is of Redis 7.2: client libraries send it when they connect.
-var clientSetinfoRow = command.Row{
+var clientSetinfoSpec = command.Spec{
 	Name:       "setinfo",
 	Number:     396,
 	Group:      command.GroupConnection,

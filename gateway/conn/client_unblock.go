@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var clientUnblockRow = command.Row{
+var clientUnblockSpec = command.Spec{
 	Name:       "unblock",
 	Number:     27,
 	Group:      command.GroupConnection,

@@ -17,37 +17,37 @@ import (
 // carries out any command, so there is never a MOVED: such clients only save
 // themselves the way through another node.
 var clusterCommands = atClusterPorts([]session.Command{
-	{Row: &askingRow, Run: clusterOK},
-	{Row: &readonlyRow, Run: readOnly(true)},
-	{Row: &readwriteRow, Run: readOnly(false)},
-	{Row: &clusterRow},
-	{Row: &clusterAddslotsRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterAddslotsrangeRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterBumpepochRow, Run: refusal(errEpochs)},
-	{Row: &clusterCountFailureReportsRow, Run: clusterFailureReports},
-	{Row: &clusterCountkeysinslotRow, Run: inShards(countKeysName)},
-	{Row: &clusterDelslotsRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterDelslotsrangeRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterFailoverRow, Run: refusal(errNoFailover)},
-	{Row: &clusterFlushslotsRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterForgetRow, Run: clusterForget},
-	{Row: &clusterGetkeysinslotRow, Run: inShards(getKeysName)},
-	{Row: &clusterHelpRow, Run: clusterHelp},
-	{Row: &clusterInfoRow, Run: clusterInfo},
-	{Row: &clusterKeyslotRow, Run: clusterKeyslot},
-	{Row: &clusterLinksRow, Run: clusterLinks},
-	{Row: &clusterMeetRow, Run: refuseMeet},
-	{Row: &clusterMyidRow, Run: clusterMyid},
-	{Row: &clusterNodesRow, Run: clusterNodes},
-	{Row: &clusterReplicasSpec, Run: clusterReplicas},
-	{Row: &clusterReplicateSpec, Run: refusal(errNoReplication)},
-	{Row: &clusterResetRow, Run: refusal(errNoReset)},
-	{Row: &clusterSaveconfigRow, Run: clusterOK},
-	{Row: &clusterSetConfigEpochRow, Run: refusal(errEpochs)},
-	{Row: &clusterSetslotRow, Run: refusal(errSlotsStay)},
-	{Row: &clusterShardsRow, Run: clusterShards},
-	{Row: &clusterSlavesRow, Run: clusterReplicas},
-	{Row: &clusterSlotsRow, Run: clusterSlots},
+	{Spec: &askingSpec, Run: clusterOK},
+	{Spec: &readonlySpec, Run: readOnly(true)},
+	{Spec: &readwriteSpec, Run: readOnly(false)},
+	{Spec: &clusterSpec},
+	{Spec: &clusterAddslotsSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterAddslotsrangeSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterBumpepochSpec, Run: refusal(errEpochs)},
+	{Spec: &clusterCountFailureReportsSpec, Run: clusterFailureReports},
+	{Spec: &clusterCountkeysinslotSpec, Run: inShards(countKeysName)},
+	{Spec: &clusterDelslotsSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterDelslotsrangeSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterFailoverSpec, Run: refusal(errNoFailover)},
+	{Spec: &clusterFlushslotsSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterForgetSpec, Run: clusterForget},
+	{Spec: &clusterGetkeysinslotSpec, Run: inShards(getKeysName)},
+	{Spec: &clusterHelpSpec, Run: clusterHelp},
+	{Spec: &clusterInfoSpec, Run: clusterInfo},
+	{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
+	{Spec: &clusterLinksSpec, Run: clusterLinks},
+	{Spec: &clusterMeetSpec, Run: refuseMeet},
+	{Spec: &clusterMyidSpec, Run: clusterMyid},
+	{Spec: &clusterNodesSpec, Run: clusterNodes},
+	{Spec: &clusterReplicasSpec, Run: clusterReplicas},
+	{Spec: &clusterReplicateSpec, Run: refusal(errNoReplication)},
+	{Spec: &clusterResetSpec, Run: refusal(errNoReset)},
+	{Spec: &clusterSaveconfigSpec, Run: clusterOK},
+	{Spec: &clusterSetConfigEpochSpec, Run: refusal(errEpochs)},
+	{Spec: &clusterSetslotSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterShardsSpec, Run: clusterShards},
+	{Spec: &clusterSlavesSpec, Run: clusterReplicas},
+	{Spec: &clusterSlotsSpec, Run: clusterSlots},
 })
 
 const errNoCluster reply.Error = "ERR This instance has cluster support disabled"
@@ -73,8 +73,8 @@ func atClusterPorts(commands []session.Command) []session.Command {
 
 // clusterPrograms are what looks into shards, wherever they are.
 var clusterPrograms = []saga.Command{
-	{Row: &countKeysRow, Run: countKeysInSlot},
-	{Row: &getKeysRow, Run: getKeysInSlot},
+	{Spec: &countKeysSpec, Run: countKeysInSlot},
+	{Spec: &getKeysSpec, Run: getKeysInSlot},
 }
 
 const (
@@ -84,10 +84,10 @@ const (
 
 // ~countkeysinslot <slot> and ~getkeysinslot <slot> <count> are what CLUSTER says.
 var (
-	countKeysRow = command.Row{
+	countKeysSpec = command.Spec{
 		Name: countKeysName, Number: 267, Group: command.GroupCluster, Arity: 2, Flags: command.Internal, Route: command.RouteBroadcast,
 	}
-	getKeysRow = command.Row{
+	getKeysSpec = command.Spec{
 		Name: getKeysName, Number: 280, Group: command.GroupCluster, Arity: 3, Flags: command.Internal, Route: command.RouteBroadcast,
 	}
 )

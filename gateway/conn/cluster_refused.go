@@ -33,7 +33,7 @@ func refuseMeet(s *session.Session, r *session.LocalCall) {
 	r.Out.Error(reply.Error("ERR a node joins when it is started: start it with `" + c.JoinCommand() + "`"))
 }
 
-var clusterAddslotsRow = command.Row{
+var clusterAddslotsSpec = command.Spec{
 	Name:       "addslots",
 	Number:     29,
 	Group:      command.GroupCluster,
@@ -48,7 +48,7 @@ var clusterAddslotsRow = command.Row{
 	},
 }
 
-var clusterAddslotsrangeRow = command.Row{
+var clusterAddslotsrangeSpec = command.Spec{
 	Name:       "addslotsrange",
 	Number:     30,
 	Group:      command.GroupCluster,
@@ -66,7 +66,7 @@ var clusterAddslotsrangeRow = command.Row{
 	},
 }
 
-var clusterBumpepochRow = command.Row{
+var clusterBumpepochSpec = command.Spec{
 	Name:       "bumpepoch",
 	Number:     31,
 	Group:      command.GroupCluster,
@@ -79,7 +79,7 @@ var clusterBumpepochRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterDelslotsRow = command.Row{
+var clusterDelslotsSpec = command.Spec{
 	Name:       "delslots",
 	Number:     34,
 	Group:      command.GroupCluster,
@@ -94,7 +94,7 @@ var clusterDelslotsRow = command.Row{
 	},
 }
 
-var clusterDelslotsrangeRow = command.Row{
+var clusterDelslotsrangeSpec = command.Spec{
 	Name:       "delslotsrange",
 	Number:     35,
 	Group:      command.GroupCluster,
@@ -112,7 +112,7 @@ var clusterDelslotsrangeRow = command.Row{
 	},
 }
 
-var clusterFailoverRow = command.Row{
+var clusterFailoverSpec = command.Spec{
 	Name:       "failover",
 	Number:     36,
 	Group:      command.GroupCluster,
@@ -130,7 +130,7 @@ var clusterFailoverRow = command.Row{
 	},
 }
 
-var clusterFlushslotsRow = command.Row{
+var clusterFlushslotsSpec = command.Spec{
 	Name:       "flushslots",
 	Number:     37,
 	Group:      command.GroupCluster,
@@ -142,7 +142,7 @@ var clusterFlushslotsRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterMeetRow = command.Row{
+var clusterMeetSpec = command.Spec{
 	Name:       "meet",
 	Number:     44,
 	Group:      command.GroupCluster,
@@ -162,7 +162,7 @@ var clusterMeetRow = command.Row{
 	},
 }
 
-var clusterReplicateSpec = command.Row{
+var clusterReplicateSpec = command.Spec{
 	Name:       "replicate",
 	Number:     48,
 	Group:      command.GroupCluster,
@@ -177,7 +177,7 @@ var clusterReplicateSpec = command.Row{
 	},
 }
 
-var clusterResetRow = command.Row{
+var clusterResetSpec = command.Spec{
 	Name:       "reset",
 	Number:     49,
 	Group:      command.GroupCluster,
@@ -195,7 +195,7 @@ var clusterResetRow = command.Row{
 	},
 }
 
-var clusterSetConfigEpochRow = command.Row{
+var clusterSetConfigEpochSpec = command.Spec{
 	Name:       "set-config-epoch",
 	Number:     51,
 	Group:      command.GroupCluster,
@@ -210,7 +210,7 @@ var clusterSetConfigEpochRow = command.Row{
 	},
 }
 
-var clusterSetslotRow = command.Row{
+var clusterSetslotSpec = command.Spec{
 	Name:       "setslot",
 	Number:     52,
 	Group:      command.GroupCluster,
@@ -231,7 +231,7 @@ var clusterSetslotRow = command.Row{
 	},
 }
 
-var askingRow = command.Row{
+var askingSpec = command.Spec{
 	Name:       "asking",
 	Number:     2,
 	Group:      command.GroupCluster,
@@ -244,7 +244,7 @@ var askingRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var readonlyRow = command.Row{
+var readonlySpec = command.Spec{
 	Name:       "readonly",
 	Number:     168,
 	Group:      command.GroupCluster,
@@ -257,7 +257,7 @@ var readonlyRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var readwriteRow = command.Row{
+var readwriteSpec = command.Spec{
 	Name:       "readwrite",
 	Number:     169,
 	Group:      command.GroupCluster,

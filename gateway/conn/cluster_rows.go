@@ -2,7 +2,7 @@ package conn
 
 import "github.com/troupedb/troupe/shard/command"
 
-var clusterRow = command.Row{
+var clusterSpec = command.Spec{
 	Name:       "cluster",
 	Number:     28,
 	Group:      command.GroupCluster,
@@ -11,38 +11,38 @@ var clusterRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&clusterAddslotsRow,
-		&clusterAddslotsrangeRow,
-		&clusterBumpepochRow,
-		&clusterCountFailureReportsRow,
-		&clusterCountkeysinslotRow,
-		&clusterDelslotsRow,
-		&clusterDelslotsrangeRow,
-		&clusterFailoverRow,
-		&clusterFlushslotsRow,
-		&clusterForgetRow,
-		&clusterGetkeysinslotRow,
-		&clusterHelpRow,
-		&clusterInfoRow,
-		&clusterKeyslotRow,
-		&clusterLinksRow,
-		&clusterMeetRow,
-		&clusterMyidRow,
-		&clusterNodesRow,
+	Subs: []*command.Spec{
+		&clusterAddslotsSpec,
+		&clusterAddslotsrangeSpec,
+		&clusterBumpepochSpec,
+		&clusterCountFailureReportsSpec,
+		&clusterCountkeysinslotSpec,
+		&clusterDelslotsSpec,
+		&clusterDelslotsrangeSpec,
+		&clusterFailoverSpec,
+		&clusterFlushslotsSpec,
+		&clusterForgetSpec,
+		&clusterGetkeysinslotSpec,
+		&clusterHelpSpec,
+		&clusterInfoSpec,
+		&clusterKeyslotSpec,
+		&clusterLinksSpec,
+		&clusterMeetSpec,
+		&clusterMyidSpec,
+		&clusterNodesSpec,
 		&clusterReplicasSpec,
 		&clusterReplicateSpec,
-		&clusterResetRow,
-		&clusterSaveconfigRow,
-		&clusterSetConfigEpochRow,
-		&clusterSetslotRow,
-		&clusterShardsRow,
-		&clusterSlavesRow,
-		&clusterSlotsRow,
+		&clusterResetSpec,
+		&clusterSaveconfigSpec,
+		&clusterSetConfigEpochSpec,
+		&clusterSetslotSpec,
+		&clusterShardsSpec,
+		&clusterSlavesSpec,
+		&clusterSlotsSpec,
 	},
 }
 
-var clusterCountFailureReportsRow = command.Row{
+var clusterCountFailureReportsSpec = command.Spec{
 	Name:       "count-failure-reports",
 	Number:     32,
 	Group:      command.GroupCluster,
@@ -58,7 +58,7 @@ var clusterCountFailureReportsRow = command.Row{
 	},
 }
 
-var clusterCountkeysinslotRow = command.Row{
+var clusterCountkeysinslotSpec = command.Spec{
 	Name:       "countkeysinslot",
 	Number:     33,
 	Group:      command.GroupCluster,
@@ -73,7 +73,7 @@ var clusterCountkeysinslotRow = command.Row{
 	},
 }
 
-var clusterForgetRow = command.Row{
+var clusterForgetSpec = command.Spec{
 	Name:       "forget",
 	Number:     38,
 	Group:      command.GroupCluster,
@@ -88,7 +88,7 @@ var clusterForgetRow = command.Row{
 	},
 }
 
-var clusterGetkeysinslotRow = command.Row{
+var clusterGetkeysinslotSpec = command.Spec{
 	Name:       "getkeysinslot",
 	Number:     39,
 	Group:      command.GroupCluster,
@@ -105,7 +105,7 @@ var clusterGetkeysinslotRow = command.Row{
 	},
 }
 
-var clusterHelpRow = command.Row{
+var clusterHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     40,
 	Group:      command.GroupCluster,
@@ -117,7 +117,7 @@ var clusterHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterInfoRow = command.Row{
+var clusterInfoSpec = command.Spec{
 	Name:       "info",
 	Number:     41,
 	Group:      command.GroupCluster,
@@ -130,7 +130,7 @@ var clusterInfoRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterKeyslotRow = command.Row{
+var clusterKeyslotSpec = command.Spec{
 	Name:       "keyslot",
 	Number:     42,
 	Group:      command.GroupCluster,
@@ -145,7 +145,7 @@ var clusterKeyslotRow = command.Row{
 	},
 }
 
-var clusterLinksRow = command.Row{
+var clusterLinksSpec = command.Spec{
 	Name:       "links",
 	Number:     43,
 	Group:      command.GroupCluster,
@@ -158,7 +158,7 @@ var clusterLinksRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterMyidRow = command.Row{
+var clusterMyidSpec = command.Spec{
 	Name:       "myid",
 	Number:     45,
 	Group:      command.GroupCluster,
@@ -170,7 +170,7 @@ var clusterMyidRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterNodesRow = command.Row{
+var clusterNodesSpec = command.Spec{
 	Name:       "nodes",
 	Number:     46,
 	Group:      command.GroupCluster,
@@ -183,7 +183,7 @@ var clusterNodesRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterReplicasSpec = command.Row{
+var clusterReplicasSpec = command.Spec{
 	Name:       "replicas",
 	Number:     47,
 	Group:      command.GroupCluster,
@@ -199,7 +199,7 @@ var clusterReplicasSpec = command.Row{
 	},
 }
 
-var clusterSaveconfigRow = command.Row{
+var clusterSaveconfigSpec = command.Spec{
 	Name:       "saveconfig",
 	Number:     50,
 	Group:      command.GroupCluster,
@@ -211,7 +211,7 @@ var clusterSaveconfigRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterShardsRow = command.Row{
+var clusterShardsSpec = command.Spec{
 	Name:       "shards",
 	Number:     53,
 	Group:      command.GroupCluster,
@@ -224,7 +224,7 @@ var clusterShardsRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var clusterSlavesRow = command.Row{
+var clusterSlavesSpec = command.Spec{
 	Name:       "slaves",
 	Number:     54,
 	Group:      command.GroupCluster,
@@ -242,7 +242,7 @@ var clusterSlavesRow = command.Row{
 	ReplacedBy: "`CLUSTER REPLICAS`",
 }
 
-var clusterSlotsRow = command.Row{
+var clusterSlotsSpec = command.Spec{
 	Name:       "slots",
 	Number:     55,
 	Group:      command.GroupCluster,

@@ -372,15 +372,15 @@ func TestClusterRefuses(t *testing.T) {
 
 // TestClusterRows holds what COMMAND says of these commands to redis-server's.
 func TestClusterRows(t *testing.T) {
-	var rows []*command.Row
+	var rows []*command.Spec
 	subs := 0
 	for _, c := range conn.Commands {
-		switch c.Row.Name {
+		switch c.Spec.Name {
 		case "cluster":
-			subs = len(c.Row.Subs)
+			subs = len(c.Spec.Subs)
 			fallthrough
 		case "asking", "readonly", "readwrite":
-			rows = append(rows, c.Row)
+			rows = append(rows, c.Spec)
 		}
 	}
 	table, err := command.NewTable(rows)
@@ -391,7 +391,7 @@ func TestClusterRows(t *testing.T) {
 		t.Errorf("%d rows", len(rows))
 	}
 	commandtest.CompareRecorded(t, table, nil)
-	for _, want := range commandtest.Rows(t) {
+	for _, want := range commandtest.Specs(t) {
 		if want.Name == "cluster" && len(want.Subs) != subs {
 			t.Errorf("%d subcommands of CLUSTER, redis-server has %d", subs, len(want.Subs))
 		}

@@ -22,21 +22,21 @@ import (
 
 // troupeCommands are what `troupe cluster` says to a node.
 var troupeCommands = []session.Command{
-	{Row: &troupeRow},
-	{Row: &troupeAcknowledgeLossRow, Run: troupeAcknowledgeLoss},
-	{Row: &troupeDrainRow, Run: troupeDrain},
-	{Row: &troupeStatsSpec, Run: troupeStats, Here: troupeStatsForPeer},
-	{Row: &troupeForgetRow, Run: troupeForget},
-	{Row: &troupeHelpRow, Run: troupeHelp},
-	{Row: &troupeMoveRow, Run: troupeMove},
-	{Row: &troupeRebalanceRow, Run: troupeRebalance},
-	{Row: &troupeRecoverRow, Run: troupeRecover},
-	{Row: &troupeStatusRow, Run: troupeStatus},
+	{Spec: &troupeSpec},
+	{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
+	{Spec: &troupeDrainSpec, Run: troupeDrain},
+	{Spec: &troupeStatsSpec, Run: troupeStats, Here: troupeStatsForPeer},
+	{Spec: &troupeForgetSpec, Run: troupeForget},
+	{Spec: &troupeHelpSpec, Run: troupeHelp},
+	{Spec: &troupeMoveSpec, Run: troupeMove},
+	{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
+	{Spec: &troupeRecoverSpec, Run: troupeRecover},
+	{Spec: &troupeStatusSpec, Run: troupeStatus},
 }
 
-var troupePrograms = []saga.Command{{Row: &troupeAloneRow, Run: statusAlone}}
+var troupePrograms = []saga.Command{{Spec: &isolatedStatusSpec, Run: statusAlone}}
 
-var troupeRow = command.Row{
+var troupeSpec = command.Spec{
 	Name:       "troupe",
 	Number:     220,
 	Group:      command.GroupServer,
@@ -45,17 +45,17 @@ var troupeRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&troupeAcknowledgeLossRow,
-		&troupeDrainRow,
+	Subs: []*command.Spec{
+		&troupeAcknowledgeLossSpec,
+		&troupeDrainSpec,
 		&troupeStatsSpec,
-		&troupeForgetRow,
-		&troupeHelpRow,
-		&importer.ImportRow,
-		&troupeMoveRow,
-		&troupeRebalanceRow,
-		&troupeRecoverRow,
-		&troupeStatusRow,
+		&troupeForgetSpec,
+		&troupeHelpSpec,
+		&importer.ImportSpec,
+		&troupeMoveSpec,
+		&troupeRebalanceSpec,
+		&troupeRecoverSpec,
+		&troupeStatusSpec,
 	},
 }
 
@@ -63,7 +63,7 @@ var troupeRow = command.Row{
 // of a transaction.
 const troupeFlags = command.Admin | command.NoScript | command.NoMulti | command.Stale
 
-var troupeDrainRow = command.Row{
+var troupeDrainSpec = command.Spec{
 	Name:       "drain",
 	Number:     221,
 	Group:      command.GroupServer,
@@ -78,7 +78,7 @@ var troupeDrainRow = command.Row{
 	},
 }
 
-var troupeForgetRow = command.Row{
+var troupeForgetSpec = command.Spec{
 	Name:       "forget",
 	Number:     222,
 	Group:      command.GroupServer,
@@ -94,7 +94,7 @@ var troupeForgetRow = command.Row{
 	},
 }
 
-var troupeHelpRow = command.Row{
+var troupeHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     223,
 	Group:      command.GroupServer,
@@ -106,7 +106,7 @@ var troupeHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var troupeMoveRow = command.Row{
+var troupeMoveSpec = command.Spec{
 	Name:       "move",
 	Number:     224,
 	Group:      command.GroupServer,
@@ -122,7 +122,7 @@ var troupeMoveRow = command.Row{
 	},
 }
 
-var troupeRebalanceRow = command.Row{
+var troupeRebalanceSpec = command.Spec{
 	Name:       "rebalance",
 	Number:     225,
 	Group:      command.GroupServer,
@@ -134,7 +134,7 @@ var troupeRebalanceRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var troupeRecoverRow = command.Row{
+var troupeRecoverSpec = command.Spec{
 	Name:       "recover",
 	Number:     226,
 	Group:      command.GroupServer,
@@ -149,7 +149,7 @@ var troupeRecoverRow = command.Row{
 	},
 }
 
-var troupeStatusRow = command.Row{
+var troupeStatusSpec = command.Spec{
 	Name:       "status",
 	Number:     227,
 	Group:      command.GroupServer,
@@ -420,7 +420,7 @@ func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 const troupeAloneName = "~troupealone"
 
 // ~troupealone is TROUPE STATUS of a node on its own, which has all shards.
-var troupeAloneRow = command.Row{
+var isolatedStatusSpec = command.Spec{
 	Name: troupeAloneName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var commandRow = command.Row{
+var commandSpec = command.Spec{
 	Name:       "command",
 	Number:     56,
 	Group:      command.GroupServer,
@@ -17,18 +17,18 @@ var commandRow = command.Row{
 	ACL:        command.CatConnection,
 	Tips:       []string{"nondeterministic_output_order"},
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&commandCountRow,
-		&commandDocsRow,
-		&commandGetkeysRow,
-		&commandGetkeysandflagsRow,
-		&commandHelpRow,
-		&commandInfoRow,
-		&commandListRow,
+	Subs: []*command.Spec{
+		&commandCountSpec,
+		&commandDocsSpec,
+		&commandGetkeysSpec,
+		&commandGetkeysandflagsSpec,
+		&commandHelpSpec,
+		&commandInfoSpec,
+		&commandListSpec,
 	},
 }
 
-var commandCountRow = command.Row{
+var commandCountSpec = command.Spec{
 	Name:       "count",
 	Number:     57,
 	Group:      command.GroupServer,
@@ -41,7 +41,7 @@ var commandCountRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var commandDocsRow = command.Row{
+var commandDocsSpec = command.Spec{
 	Name:       "docs",
 	Number:     58,
 	Group:      command.GroupServer,
@@ -58,7 +58,7 @@ var commandDocsRow = command.Row{
 	},
 }
 
-var commandGetkeysRow = command.Row{
+var commandGetkeysSpec = command.Spec{
 	Name:       "getkeys",
 	Number:     59,
 	Group:      command.GroupServer,
@@ -71,7 +71,7 @@ var commandGetkeysRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var commandGetkeysandflagsRow = command.Row{
+var commandGetkeysandflagsSpec = command.Spec{
 	Name:       "getkeysandflags",
 	Number:     60,
 	Group:      command.GroupServer,
@@ -84,7 +84,7 @@ var commandGetkeysandflagsRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var commandHelpRow = command.Row{
+var commandHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     61,
 	Group:      command.GroupServer,
@@ -97,7 +97,7 @@ var commandHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var commandInfoRow = command.Row{
+var commandInfoSpec = command.Spec{
 	Name:       "info",
 	Number:     62,
 	Group:      command.GroupServer,
@@ -117,7 +117,7 @@ var commandInfoRow = command.Row{
 	},
 }
 
-var commandListRow = command.Row{
+var commandListSpec = command.Spec{
 	Name:       "list",
 	Number:     63,
 	Group:      command.GroupServer,

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var configRow = command.Row{
+var configSpec = command.Spec{
 	Name:       "config",
 	Number:     64,
 	Group:      command.GroupServer,
@@ -18,16 +18,16 @@ var configRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&configGetRow,
-		&configHelpRow,
-		&configResetstatRow,
-		&configRewriteRow,
-		&configSetRow,
+	Subs: []*command.Spec{
+		&configGetSpec,
+		&configHelpSpec,
+		&configResetstatSpec,
+		&configRewriteSpec,
+		&configSetSpec,
 	},
 }
 
-var configGetRow = command.Row{
+var configGetSpec = command.Spec{
 	Name:       "get",
 	Number:     65,
 	Group:      command.GroupServer,
@@ -47,7 +47,7 @@ var configGetRow = command.Row{
 	},
 }
 
-var configHelpRow = command.Row{
+var configHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     66,
 	Group:      command.GroupServer,
@@ -59,7 +59,7 @@ var configHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var configResetstatRow = command.Row{
+var configResetstatSpec = command.Spec{
 	Name:       "resetstat",
 	Number:     67,
 	Group:      command.GroupServer,
@@ -71,7 +71,7 @@ var configResetstatRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var configRewriteRow = command.Row{
+var configRewriteSpec = command.Spec{
 	Name:       "rewrite",
 	Number:     68,
 	Group:      command.GroupServer,
@@ -83,7 +83,7 @@ var configRewriteRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var configSetRow = command.Row{
+var configSetSpec = command.Spec{
 	Name:       "set",
 	Number:     69,
 	Group:      command.GroupServer,

@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var debugRow = command.Row{
+var debugSpec = command.Spec{
 	Name:       "debug",
 	Number:     72,
 	Group:      command.GroupServer,
@@ -306,7 +306,7 @@ func threeInts(w *reply.Writer) {
 }
 
 // ~debugobject <key> is DEBUG OBJECT.
-var debugObjectRow = command.Row{
+var debugObjectSpec = command.Spec{
 	Name: debugObjectName, Number: 269, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSaga,
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ~debugdigest <key> [<key> ...] is DEBUG DIGEST-VALUE.
-var debugDigestRow = command.Row{
+var debugDigestSpec = command.Spec{
 	Name: debugDigestName, Number: 268, Group: command.GroupServer, Arity: -2,
 	Flags: command.Internal,
 	Keys: []command.KeySpec{

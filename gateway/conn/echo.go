@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var echoRow = command.Row{
+var echoSpec = command.Spec{
 	Name:       "echo",
 	Number:     77,
 	Group:      command.GroupConnection,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var failoverRow = command.Row{
+var failoverSpec = command.Spec{
 	Name:       "failover",
 	Number:     521,
 	Group:      command.GroupServer,

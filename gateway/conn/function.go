@@ -12,16 +12,16 @@ import (
 )
 
 var functionCommands = []session.Command{
-	{Row: &functionRow},
-	{Row: &functionDeleteRow, Run: functionDelete, Here: functionVersionHere, InTurn: true},
-	{Row: &functionDumpRow, Run: functionDump},
-	{Row: &functionFlushRow, Run: functionFlush, Here: functionVersionHere, InTurn: true},
-	{Row: &functionHelpRow, Run: functionHelp},
-	{Row: &functionKillRow, Run: functionKill.run, Here: functionKill.here},
-	{Row: &functionListRow, Run: functionList},
-	{Row: &functionLoadRow, Run: functionLoad, Here: functionVersionHere, InTurn: true, Prepare: prepareLoad},
-	{Row: &functionRestoreRow, Run: functionRestore, Here: functionVersionHere, InTurn: true, Prepare: prepareRestore},
-	{Row: &functionStatsRow, Run: functionStats, Here: functionStatsHere},
+	{Spec: &functionSpec},
+	{Spec: &functionDeleteSpec, Run: functionDelete, Here: functionVersionHere, InTurn: true},
+	{Spec: &functionDumpSpec, Run: functionDump},
+	{Spec: &functionFlushSpec, Run: functionFlush, Here: functionVersionHere, InTurn: true},
+	{Spec: &functionHelpSpec, Run: functionHelp},
+	{Spec: &functionKillSpec, Run: functionKill.run, Here: functionKill.here},
+	{Spec: &functionListSpec, Run: functionList},
+	{Spec: &functionLoadSpec, Run: functionLoad, Here: functionVersionHere, InTurn: true, Prepare: prepareLoad},
+	{Spec: &functionRestoreSpec, Run: functionRestore, Here: functionVersionHere, InTurn: true, Prepare: prepareRestore},
+	{Spec: &functionStatsSpec, Run: functionStats, Here: functionStatsHere},
 }
 
 // luaEngine is the name of the only engine.

@@ -2,7 +2,7 @@ package conn
 
 import "github.com/troupedb/troupe/shard/command"
 
-var functionRow = command.Row{
+var functionSpec = command.Spec{
 	Name:       "function",
 	Number:     89,
 	Group:      command.GroupScripting,
@@ -11,20 +11,20 @@ var functionRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&functionDeleteRow,
-		&functionDumpRow,
-		&functionFlushRow,
-		&functionHelpRow,
-		&functionKillRow,
-		&functionListRow,
-		&functionLoadRow,
-		&functionRestoreRow,
-		&functionStatsRow,
+	Subs: []*command.Spec{
+		&functionDeleteSpec,
+		&functionDumpSpec,
+		&functionFlushSpec,
+		&functionHelpSpec,
+		&functionKillSpec,
+		&functionListSpec,
+		&functionLoadSpec,
+		&functionRestoreSpec,
+		&functionStatsSpec,
 	},
 }
 
-var functionFlushRow = command.Row{
+var functionFlushSpec = command.Spec{
 	Name:       "flush",
 	Number:     90,
 	Group:      command.GroupScripting,
@@ -44,7 +44,7 @@ var functionFlushRow = command.Row{
 	},
 }
 
-var functionHelpRow = command.Row{
+var functionHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     91,
 	Group:      command.GroupScripting,
@@ -57,7 +57,7 @@ var functionHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var functionListRow = command.Row{
+var functionListSpec = command.Spec{
 	Name:       "list",
 	Number:     92,
 	Group:      command.GroupScripting,
@@ -75,7 +75,7 @@ var functionListRow = command.Row{
 	},
 }
 
-var functionDeleteRow = command.Row{
+var functionDeleteSpec = command.Spec{
 	Name:       "delete",
 	Number:     512,
 	Group:      command.GroupScripting,
@@ -92,7 +92,7 @@ var functionDeleteRow = command.Row{
 	},
 }
 
-var functionDumpRow = command.Row{
+var functionDumpSpec = command.Spec{
 	Name:       "dump",
 	Number:     513,
 	Group:      command.GroupScripting,
@@ -105,7 +105,7 @@ var functionDumpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var functionKillRow = command.Row{
+var functionKillSpec = command.Spec{
 	Name:       "kill",
 	Number:     514,
 	Group:      command.GroupScripting,
@@ -119,7 +119,7 @@ var functionKillRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var functionLoadRow = command.Row{
+var functionLoadSpec = command.Spec{
 	Name:       "load",
 	Number:     515,
 	Group:      command.GroupScripting,
@@ -137,7 +137,7 @@ var functionLoadRow = command.Row{
 	},
 }
 
-var functionRestoreRow = command.Row{
+var functionRestoreSpec = command.Spec{
 	Name:       "restore",
 	Number:     516,
 	Group:      command.GroupScripting,
@@ -159,7 +159,7 @@ var functionRestoreRow = command.Row{
 	},
 }
 
-var functionStatsRow = command.Row{
+var functionStatsSpec = command.Spec{
 	Name:       "stats",
 	Number:     517,
 	Group:      command.GroupScripting,

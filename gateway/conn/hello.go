@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var helloRow = command.Row{
+var helloSpec = command.Spec{
 	Name:       "hello",
 	Number:     100,
 	Group:      command.GroupConnection,

@@ -16,15 +16,15 @@ import (
 
 // hotkeysCommands are HOTKEYS of Redis 8.6. They read the samples that the page shows, so tracking costs nothing more.
 var hotkeysCommands = []session.Command{
-	{Row: &hotkeysRow},
-	{Row: &hotkeysGetRow, Run: hotkeysGet, Here: hotkeysGetHere},
-	{Row: &hotkeysHelpRow, Run: hotkeysHelp},
-	hotkeysChange(&hotkeysResetRow, hotkeysReset),
-	hotkeysChange(&hotkeysStartRow, hotkeysStart),
-	hotkeysChange(&hotkeysStopRow, hotkeysStop),
+	{Spec: &hotkeysSpec},
+	{Spec: &hotkeysGetSpec, Run: hotkeysGet, Here: hotkeysGetHere},
+	{Spec: &hotkeysHelpSpec, Run: hotkeysHelp},
+	hotkeysChange(&hotkeysResetSpec, hotkeysReset),
+	hotkeysChange(&hotkeysStartSpec, hotkeysStart),
+	hotkeysChange(&hotkeysStopSpec, hotkeysStop),
 }
 
-var hotkeysRow = command.Row{
+var hotkeysSpec = command.Spec{
 	Name:       "hotkeys",
 	Number:     500,
 	Group:      command.GroupServer,
@@ -33,10 +33,10 @@ var hotkeysRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs:       []*command.Row{&hotkeysGetRow, &hotkeysHelpRow, &hotkeysResetRow, &hotkeysStartRow, &hotkeysStopRow},
+	Subs:       []*command.Spec{&hotkeysGetSpec, &hotkeysHelpSpec, &hotkeysResetSpec, &hotkeysStartSpec, &hotkeysStopSpec},
 }
 
-var hotkeysGetRow = command.Row{
+var hotkeysGetSpec = command.Spec{
 	Name:       "get",
 	Number:     501,
 	Group:      command.GroupServer,
@@ -50,7 +50,7 @@ var hotkeysGetRow = command.Row{
 	Tips:       []string{"nondeterministic_output"},
 }
 
-var hotkeysHelpRow = command.Row{
+var hotkeysHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     502,
 	Group:      command.GroupServer,
@@ -62,7 +62,7 @@ var hotkeysHelpRow = command.Row{
 	Flags:      command.Loading | command.Stale,
 }
 
-var hotkeysResetRow = command.Row{
+var hotkeysResetSpec = command.Spec{
 	Name:       "reset",
 	Number:     503,
 	Group:      command.GroupServer,
@@ -75,7 +75,7 @@ var hotkeysResetRow = command.Row{
 	OfNode:     true,
 }
 
-var hotkeysStartRow = command.Row{
+var hotkeysStartSpec = command.Spec{
 	Name:       "start",
 	Number:     504,
 	Group:      command.GroupServer,
@@ -94,7 +94,7 @@ var hotkeysStartRow = command.Row{
 	},
 }
 
-var hotkeysStopRow = command.Row{
+var hotkeysStopSpec = command.Spec{
 	Name:       "stop",
 	Number:     505,
 	Group:      command.GroupServer,
@@ -122,7 +122,7 @@ var hotkeysHelpLines = []string{
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { help(r, hotkeysHelpLines) }
 
 // hotkeysChange makes a command that changes the tracking of this node and then, unless that is refused, of all others.
-func hotkeysChange(row *command.Row, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
+func hotkeysChange(spec *command.Spec, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
 	here := func(srv *session.Server, args [][]byte) (err reply.Error) {
 		srv.Calls.Hot.Track(func(t *session.HotTracking) *session.HotTracking {
 			t, err = change(t, args)
@@ -131,7 +131,7 @@ func hotkeysChange(row *command.Row, change func(*session.HotTracking, [][]byte)
 		return err
 	}
 	return session.Command{
-		Row:  row,
+		Spec: spec,
 		Here: func(srv *session.Server, args [][]byte, w *reply.Writer) { w.BulkString(string(here(srv, args))) },
 		Run: func(s *session.Session, r *session.LocalCall) {
 			if err := here(s.Server, r.Args); err != "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-var infoRow = command.Row{
+var infoSpec = command.Spec{
 	Name:       "info",
 	Number:     119,
 	Group:      command.GroupServer,
@@ -45,15 +45,15 @@ const (
 // same where some shards are on nodes that are down: of the others, one by one. ~infonode is
 // about the node's own shards, at a port of a Redis Cluster.
 var (
-	infoAllRow = command.Row{
+	infoAllSpec = command.Spec{
 		Name: infoAllName, Number: 284, Group: command.GroupServer, Arity: -2,
 		Flags: command.Internal, Route: command.RouteBroadcast,
 	}
-	infoNodeRow = command.Row{
+	infoNodeSpec = command.Spec{
 		Name: infoNodeName, Number: 319, Group: command.GroupServer, Arity: -2,
 		Flags: command.Internal, Route: command.RouteBroadcast, OfNode: true,
 	}
-	infoSomeRow = command.Row{
+	infoPartialSpec = command.Spec{
 		Name: infoSomeName, Number: 285, Group: command.GroupServer, Arity: -2,
 		Flags: command.Internal, Route: command.RouteSaga,
 	}

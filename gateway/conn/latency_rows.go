@@ -2,7 +2,7 @@ package conn
 
 import "github.com/troupedb/troupe/shard/command"
 
-var latencyRow = command.Row{
+var latencySpec = command.Spec{
 	Name:       "latency",
 	Number:     399,
 	Group:      command.GroupServer,
@@ -11,18 +11,18 @@ var latencyRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&latencyDoctorRow,
-		&latencyGraphRow,
-		&latencyHelpRow,
-		&latencyHistogramRow,
-		&latencyHistoryRow,
-		&latencyLatestRow,
-		&latencyResetRow,
+	Subs: []*command.Spec{
+		&latencyDoctorSpec,
+		&latencyGraphSpec,
+		&latencyHelpSpec,
+		&latencyHistogramSpec,
+		&latencyHistorySpec,
+		&latencyLatestSpec,
+		&latencyResetSpec,
 	},
 }
 
-var latencyDoctorRow = command.Row{
+var latencyDoctorSpec = command.Spec{
 	Name:       "doctor",
 	Number:     400,
 	Group:      command.GroupServer,
@@ -36,7 +36,7 @@ var latencyDoctorRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var latencyGraphRow = command.Row{
+var latencyGraphSpec = command.Spec{
 	Name:       "graph",
 	Number:     401,
 	Group:      command.GroupServer,
@@ -53,7 +53,7 @@ var latencyGraphRow = command.Row{
 	},
 }
 
-var latencyHelpRow = command.Row{
+var latencyHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     402,
 	Group:      command.GroupServer,
@@ -65,7 +65,7 @@ var latencyHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var latencyHistogramRow = command.Row{
+var latencyHistogramSpec = command.Spec{
 	Name:       "histogram",
 	Number:     403,
 	Group:      command.GroupServer,
@@ -82,7 +82,7 @@ var latencyHistogramRow = command.Row{
 	},
 }
 
-var latencyHistoryRow = command.Row{
+var latencyHistorySpec = command.Spec{
 	Name:       "history",
 	Number:     404,
 	Group:      command.GroupServer,
@@ -99,7 +99,7 @@ var latencyHistoryRow = command.Row{
 	},
 }
 
-var latencyLatestRow = command.Row{
+var latencyLatestSpec = command.Spec{
 	Name:       "latest",
 	Number:     405,
 	Group:      command.GroupServer,
@@ -113,7 +113,7 @@ var latencyLatestRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var latencyResetRow = command.Row{
+var latencyResetSpec = command.Spec{
 	Name:       "reset",
 	Number:     406,
 	Group:      command.GroupServer,

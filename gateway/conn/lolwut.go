@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lolwutRow = command.Row{
+var lolwutSpec = command.Spec{
 	Name:    "lolwut",
 	Number:  395,
 	Group:   command.GroupServer,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var moduleRow = command.Row{
+var moduleSpec = command.Spec{
 	Name:       "module",
 	Number:     392,
 	Group:      command.GroupServer,
@@ -15,16 +15,16 @@ var moduleRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&moduleHelpRow,
-		&moduleListRow,
-		&moduleLoadRow,
-		&moduleLoadexRow,
-		&moduleUnloadRow,
+	Subs: []*command.Spec{
+		&moduleHelpSpec,
+		&moduleListSpec,
+		&moduleLoadSpec,
+		&moduleLoadexSpec,
+		&moduleUnloadSpec,
 	},
 }
 
-var moduleHelpRow = command.Row{
+var moduleHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     393,
 	Group:      command.GroupServer,
@@ -36,7 +36,7 @@ var moduleHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var moduleListRow = command.Row{
+var moduleListSpec = command.Spec{
 	Name:       "list",
 	Number:     394,
 	Group:      command.GroupServer,
@@ -49,7 +49,7 @@ var moduleListRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var moduleLoadRow = command.Row{
+var moduleLoadSpec = command.Spec{
 	Name:       "load",
 	Number:     518,
 	Group:      command.GroupServer,
@@ -65,7 +65,7 @@ var moduleLoadRow = command.Row{
 	},
 }
 
-var moduleLoadexRow = command.Row{
+var moduleLoadexSpec = command.Spec{
 	Name:       "loadex",
 	Number:     519,
 	Group:      command.GroupServer,
@@ -87,7 +87,7 @@ var moduleLoadexRow = command.Row{
 	},
 }
 
-var moduleUnloadRow = command.Row{
+var moduleUnloadSpec = command.Spec{
 	Name:       "unload",
 	Number:     520,
 	Group:      command.GroupServer,

@@ -11,23 +11,23 @@ import (
 
 // What a build with the tag "next" has more, see shard/next_on.go.
 var (
-	laterCommands = []session.Command{{Row: &nextNodesRow, Run: nextNodes, Here: nextNodesHere}}
-	laterPrograms = []saga.Command{{Row: &nextMsetRow, Run: nextMset}, {Row: &nextCountRow, Run: nextCount}}
+	laterCommands = []session.Command{{Spec: &nextNodesRow, Run: nextNodes, Here: nextNodesHere}}
+	laterPrograms = []saga.Command{{Spec: &nextMsetRow, Run: nextMset}, {Spec: &nextCountRow, Run: nextCount}}
 )
 
 var (
-	nextMsetRow = command.Row{
+	nextMsetRow = command.Spec{
 		Name: "nextmset", Number: command.MaxNumber - 2, Group: command.GroupString, Arity: -3, Flags: command.Write,
 		Keys: []command.KeySpec{
 			{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
 		},
 		Route: command.RouteSaga,
 	}
-	nextCountRow = command.Row{
+	nextCountRow = command.Spec{
 		Name: "nextcount", Number: command.MaxNumber - 3, Group: command.GroupServer, Arity: 1, Flags: command.Write,
 		Route: command.RouteBroadcast,
 	}
-	nextNodesRow = command.Row{
+	nextNodesRow = command.Spec{
 		Name: "nextnodes", Number: command.MaxNumber - 4, Group: command.GroupServer, Arity: 1, Route: command.RouteLocal,
 	}
 )

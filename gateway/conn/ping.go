@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var pingRow = command.Row{
+var pingSpec = command.Spec{
 	Name:       "ping",
 	Number:     153,
 	Group:      command.GroupConnection,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var quitRow = command.Row{
+var quitSpec = command.Spec{
 	Name:       "quit",
 	Number:     166,
 	Group:      command.GroupConnection,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var resetRow = command.Row{
+var resetSpec = command.Spec{
 	Name:       "reset",
 	Number:     172,
 	Group:      command.GroupConnection,

@@ -18,7 +18,7 @@ import (
 // up to date: a write is answered once they all have it. They are masters, too, and answer for all keys. Redis servers that
 // follow the cluster are replicas of the node that they are connected to. While the cluster follows a Redis, all nodes are replicas.
 
-var roleRow = command.Row{
+var roleSpec = command.Spec{
 	Name:       "role",
 	Number:     390,
 	Group:      command.GroupServer,
@@ -31,7 +31,7 @@ var roleRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var waitRow = command.Row{
+var waitSpec = command.Spec{
 	Name:       "wait",
 	Number:     391,
 	Group:      command.GroupGeneric,
@@ -49,7 +49,7 @@ var waitRow = command.Row{
 	},
 }
 
-var waitAOFRow = command.Row{
+var waitAOFSpec = command.Spec{
 	Name:       "waitaof",
 	Number:     480,
 	Group:      command.GroupGeneric,

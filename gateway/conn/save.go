@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var saveRow = command.Row{
+var saveSpec = command.Spec{
 	Name:       "save",
 	Number:     326,
 	Group:      command.GroupServer,
@@ -20,7 +20,7 @@ var saveRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var bgsaveRow = command.Row{
+var bgsaveSpec = command.Spec{
 	Name:       "bgsave",
 	Number:     327,
 	Group:      command.GroupServer,
@@ -38,7 +38,7 @@ var bgsaveRow = command.Row{
 	},
 }
 
-var lastsaveRow = command.Row{
+var lastsaveSpec = command.Spec{
 	Name:       "lastsave",
 	Number:     328,
 	Group:      command.GroupServer,
@@ -52,7 +52,7 @@ var lastsaveRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var bgrewriteaofRow = command.Row{
+var bgrewriteaofSpec = command.Spec{
 	Name:       "bgrewriteaof",
 	Number:     329,
 	Group:      command.GroupServer,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var scriptRow = command.Row{
+var scriptSpec = command.Spec{
 	Name:       "script",
 	Number:     180,
 	Group:      command.GroupScripting,
@@ -15,17 +15,17 @@ var scriptRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&scriptDebugRow,
-		&scriptExistsRow,
-		&scriptFlushRow,
-		&scriptHelpRow,
-		&scriptKillRow,
-		&scriptLoadRow,
+	Subs: []*command.Spec{
+		&scriptDebugSpec,
+		&scriptExistsSpec,
+		&scriptFlushSpec,
+		&scriptHelpSpec,
+		&scriptKillSpec,
+		&scriptLoadSpec,
 	},
 }
 
-var scriptDebugRow = command.Row{
+var scriptDebugSpec = command.Spec{
 	Name:       "debug",
 	Number:     181,
 	Group:      command.GroupScripting,
@@ -45,7 +45,7 @@ var scriptDebugRow = command.Row{
 	},
 }
 
-var scriptExistsRow = command.Row{
+var scriptExistsSpec = command.Spec{
 	Name:       "exists",
 	Number:     182,
 	Group:      command.GroupScripting,
@@ -62,7 +62,7 @@ var scriptExistsRow = command.Row{
 	},
 }
 
-var scriptFlushRow = command.Row{
+var scriptFlushSpec = command.Spec{
 	Name:       "flush",
 	Number:     183,
 	Group:      command.GroupScripting,
@@ -85,7 +85,7 @@ var scriptFlushRow = command.Row{
 	},
 }
 
-var scriptHelpRow = command.Row{
+var scriptHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     184,
 	Group:      command.GroupScripting,
@@ -98,7 +98,7 @@ var scriptHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var scriptKillRow = command.Row{
+var scriptKillSpec = command.Spec{
 	Name:       "kill",
 	Number:     185,
 	Group:      command.GroupScripting,
@@ -112,7 +112,7 @@ var scriptKillRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var scriptLoadRow = command.Row{
+var scriptLoadSpec = command.Spec{
 	Name:       "load",
 	Number:     186,
 	Group:      command.GroupScripting,

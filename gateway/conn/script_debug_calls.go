@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/words"
 )
 
-var debuggedRow = command.Row{
+var debuggedSpec = command.Spec{
 	Name: "~debugged", Number: 601, Group: command.GroupScripting, Arity: 1, Flags: command.Internal, Route: command.RouteSaga,
 }
 
@@ -100,7 +100,7 @@ func (c *debuggedCalls) ask(call *debuggedCall) bool {
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
 	c.saga = s
-	c.turn.submit(&saga.Call{Cmd: c.env.Find(debuggedRow.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
+	c.turn.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
 	return <-s.served
 }
 

@@ -188,10 +188,10 @@ func TestRandomNumbersDiffer(t *testing.T) {
 // stumbling starts a node with a local command that panics.
 func stumbling(t *testing.T) *gateway.Gateway {
 	t.Helper()
-	row := command.Row{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
+	row := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
 	before := conn.Commands
 	defer func() { conn.Commands = before }()
-	conn.Commands = append(slices.Clone(before), session.Command{Row: &row, Run: func(_ *session.Session, r *session.LocalCall) {
+	conn.Commands = append(slices.Clone(before), session.Command{Spec: &row, Run: func(_ *session.Session, r *session.LocalCall) {
 		r.Out.Array(2)
 		panic("stumbled")
 	}})

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var selectRow = command.Row{
+var selectSpec = command.Spec{
 	Name:       "select",
 	Number:     189,
 	Group:      command.GroupConnection,

@@ -15,7 +15,7 @@ import (
 // Each node answers what clients ask a Sentinel. It names itself as the master, whatever name is asked for, and the other
 // nodes as Sentinels. So a client whose node is gone asks another one, and goes on there.
 
-var sentinelRow = command.Row{
+var sentinelSpec = command.Spec{
 	Name:       "sentinel",
 	Number:     522,
 	Group:      command.GroupServer,

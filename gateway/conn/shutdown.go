@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var shutdownRow = command.Row{
+var shutdownSpec = command.Spec{
 	Name:       "shutdown",
 	Number:     195,
 	Group:      command.GroupServer,

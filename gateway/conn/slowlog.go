@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var slowlogRow = command.Row{
+var slowlogSpec = command.Spec{
 	Name:       "slowlog",
 	Number:     381,
 	Group:      command.GroupServer,
@@ -19,15 +19,15 @@ var slowlogRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&slowlogGetRow,
-		&slowlogHelpRow,
-		&slowlogLenRow,
-		&slowlogResetRow,
+	Subs: []*command.Spec{
+		&slowlogGetSpec,
+		&slowlogHelpSpec,
+		&slowlogLenSpec,
+		&slowlogResetSpec,
 	},
 }
 
-var slowlogGetRow = command.Row{
+var slowlogGetSpec = command.Spec{
 	Name:       "get",
 	Number:     382,
 	Group:      command.GroupServer,
@@ -47,7 +47,7 @@ var slowlogGetRow = command.Row{
 	},
 }
 
-var slowlogHelpRow = command.Row{
+var slowlogHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     383,
 	Group:      command.GroupServer,
@@ -59,7 +59,7 @@ var slowlogHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var slowlogLenRow = command.Row{
+var slowlogLenSpec = command.Spec{
 	Name:       "len",
 	Number:     384,
 	Group:      command.GroupServer,
@@ -73,7 +73,7 @@ var slowlogLenRow = command.Row{
 	OfNode:     true,
 }
 
-var slowlogResetRow = command.Row{
+var slowlogResetSpec = command.Spec{
 	Name:       "reset",
 	Number:     385,
 	Group:      command.GroupServer,

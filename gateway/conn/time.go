@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-var timeRow = command.Row{
+var timeSpec = command.Spec{
 	Name:       "time",
 	Number:     218,
 	Group:      command.GroupServer,

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var troupeStatsSpec = command.Row{
+var troupeStatsSpec = command.Spec{
 	Name:       "figures",
 	Number:     440,
 	Group:      command.GroupServer,

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var troupeAcknowledgeLossRow = command.Row{
+var troupeAcknowledgeLossSpec = command.Spec{
 	Name:       "acknowledge-loss",
 	Number:     610,
 	Group:      command.GroupServer,

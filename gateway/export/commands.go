@@ -16,12 +16,12 @@ import (
 
 // Commands are the commands that replicas send.
 var Commands = []session.Command{
-	{Row: &psyncRow, Run: psync},
-	{Row: &replconfRow, Run: replconf},
-	{Row: &syncRow, Run: psync},
+	{Spec: &psyncSpec, Run: psync},
+	{Spec: &replconfSpec, Run: replconf},
+	{Spec: &syncSpec, Run: psync},
 }
 
-var syncRow = command.Row{
+var syncSpec = command.Spec{
 	Name:    "sync",
 	Number:  593,
 	Group:   command.GroupServer,
@@ -32,14 +32,14 @@ var syncRow = command.Row{
 	Route:   command.RouteLocal,
 }
 
-var psyncRow = command.Row{
+var psyncSpec = command.Spec{
 	Name:    "psync",
 	Number:  594,
 	Group:   command.GroupServer,
 	Since:   "2.8.0",
 	Summary: "SYNC that can go on where a broken link has ended",
 	Arity:   -3,
-	Flags:   syncRow.Flags,
+	Flags:   syncSpec.Flags,
 	Route:   command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "replicationid", Type: command.ArgString},
@@ -47,7 +47,7 @@ var psyncRow = command.Row{
 	},
 }
 
-var replconfRow = command.Row{
+var replconfSpec = command.Spec{
 	Name:       "replconf",
 	Number:     595,
 	Group:      command.GroupServer,

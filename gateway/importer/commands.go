@@ -18,15 +18,15 @@ import (
 
 // Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
 var Commands = []session.Command{
-	{Row: &replicaofSpec, Run: replicaof, Here: nothingHere, Waits: true},
-	{Row: &slaveofRow, Run: replicaof, Here: nothingHere, Waits: true},
-	{Row: &ImportRow, Run: troupeImport},
+	{Spec: &replicaofSpec, Run: replicaof, Here: nothingHere, Waits: true},
+	{Spec: &slaveofSpec, Run: replicaof, Here: nothingHere, Waits: true},
+	{Spec: &ImportSpec, Run: troupeImport},
 }
 
 // nothingHere is another node's part of REPLICAOF: the catalog tells it all.
 func nothingHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
 
-var replicaofSpec = command.Row{
+var replicaofSpec = command.Spec{
 	Name:       "replicaof",
 	Number:     597,
 	Group:      command.GroupServer,
@@ -48,14 +48,14 @@ var replicaofSpec = command.Row{
 	}}},
 }
 
-var slaveofRow = func() command.Row {
+var slaveofSpec = func() command.Spec {
 	r := replicaofSpec
 	r.Name, r.Number, r.Since, r.Deprecated, r.ReplacedBy = "slaveof", 598, "1.0.0", "5.0.0", "`REPLICAOF`"
 	return r
 }()
 
 // ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as it waits for others.
-var ImportRow = command.Row{
+var ImportSpec = command.Spec{
 	Name:       "import",
 	Number:     599,
 	Group:      command.GroupServer,

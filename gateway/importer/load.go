@@ -23,11 +23,11 @@ const (
 )
 
 // Programs are the commands of this package that run as sagas.
-var Programs = []saga.Command{{Row: &bringRow, Run: bring, Computes: true}}
+var Programs = []saga.Command{{Spec: &bringSpec, Run: bring, Computes: true}}
 
 // ~bring <shard> <operations> gives a shard keys of a snapshot. As a saga it finds the shard wherever that is, and the keys reach
 // the log and the copies as any change does.
-var bringRow = command.Row{
+var bringSpec = command.Spec{
 	Name: "~bring", Number: 596, Group: command.GroupServer, Arity: 3,
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
 }
@@ -118,7 +118,7 @@ func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) erro
 	if why := srv.Scarce(command.Write); why != "" {
 		return judge(why)
 	}
-	if err := session.Do(j.Importer.ctx, srv, bringRow.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
+	if err := session.Do(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
 		return judge(err)
 	}
 	log := srv.Env.Log

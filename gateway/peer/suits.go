@@ -12,13 +12,13 @@ import (
 // stepsOf tells by ID which commands of the table shards carry out. Only these can
 // be steps of an order.
 func stepsOf(table *command.Table) []bool {
-	rows := map[*command.Row]bool{}
+	specs := map[*command.Spec]bool{}
 	for _, c := range shard.Commands() {
-		rows[c.Row] = true
+		specs[c.Spec] = true
 	}
 	steps := make([]bool, table.Len())
 	for id, info := range table.All() {
-		steps[id] = rows[info.Row]
+		steps[id] = specs[info.Spec]
 	}
 	return steps
 }

@@ -16,7 +16,7 @@ import (
 // MONITOR is a subscription to the commands of clients: of all nodes or, at the port of a Redis Cluster, of this one. So
 // client-output-buffer-limit pubsub bounds what waits to be sent, and nobody pays for it while nobody listens.
 
-var monitorRow = command.Row{
+var monitorSpec = command.Spec{
 	Name:       "monitor",
 	Number:     415,
 	Group:      command.GroupServer,
@@ -40,7 +40,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not answer a second time
-	case slices.ContainsFunc(s.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, monitorRow.Number) }):
+	case slices.ContainsFunc(s.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, monitorSpec.Number) }):
 		r.Out.Error(saga.ErrOlder)
 	default:
 		h.subscribe(s, commands, nil)

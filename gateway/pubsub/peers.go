@@ -218,7 +218,7 @@ func (h *Hub) next(p *peerNode) (l list, through uint64) {
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.local()
 		}
-		if key.kind != commands || !h.server.Env.Topology.Load().Lacks(p.number, monitorRow.Number) {
+		if key.kind != commands || !h.server.Env.Topology.Load().Lacks(p.number, monitorSpec.Number) {
 			l.entries = appendEntry(l.entries, key, uint32(count))
 		}
 		if delete(t.dirty, key); len(l.entries) >= listBytes {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/words"
 )
 
-var publishRow = command.Row{
+var publishSpec = command.Spec{
 	Name:       "publish",
 	Number:     157,
 	Group:      command.GroupPubSub,
@@ -27,7 +27,7 @@ var publishRow = command.Row{
 	},
 }
 
-var spublishRow = command.Row{
+var spublishSpec = command.Spec{
 	Name:       "spublish",
 	Number:     206,
 	Group:      command.GroupPubSub,

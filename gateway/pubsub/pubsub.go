@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var pubsubRow = command.Row{
+var pubsubSpec = command.Spec{
 	Name:       "pubsub",
 	Number:     158,
 	Group:      command.GroupPubSub,
@@ -16,17 +16,17 @@ var pubsubRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&pubsubChannelsRow,
-		&pubsubHelpRow,
-		&pubsubNumpatRow,
-		&pubsubNumsubRow,
-		&pubsubShardchannelsRow,
-		&pubsubShardnumsubRow,
+	Subs: []*command.Spec{
+		&pubsubChannelsSpec,
+		&pubsubHelpSpec,
+		&pubsubNumpatSpec,
+		&pubsubNumsubSpec,
+		&pubsubShardchannelsSpec,
+		&pubsubShardnumsubSpec,
 	},
 }
 
-var pubsubChannelsRow = command.Row{
+var pubsubChannelsSpec = command.Spec{
 	Name:       "channels",
 	Number:     159,
 	Group:      command.GroupPubSub,
@@ -42,7 +42,7 @@ var pubsubChannelsRow = command.Row{
 	},
 }
 
-var pubsubHelpRow = command.Row{
+var pubsubHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     160,
 	Group:      command.GroupPubSub,
@@ -54,7 +54,7 @@ var pubsubHelpRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var pubsubNumpatRow = command.Row{
+var pubsubNumpatSpec = command.Spec{
 	Name:       "numpat",
 	Number:     161,
 	Group:      command.GroupPubSub,
@@ -67,7 +67,7 @@ var pubsubNumpatRow = command.Row{
 	OfNode:     true,
 }
 
-var pubsubNumsubRow = command.Row{
+var pubsubNumsubSpec = command.Spec{
 	Name:       "numsub",
 	Number:     162,
 	Group:      command.GroupPubSub,
@@ -83,7 +83,7 @@ var pubsubNumsubRow = command.Row{
 	},
 }
 
-var pubsubShardchannelsRow = command.Row{
+var pubsubShardchannelsSpec = command.Spec{
 	Name:       "shardchannels",
 	Number:     163,
 	Group:      command.GroupPubSub,
@@ -99,7 +99,7 @@ var pubsubShardchannelsRow = command.Row{
 	},
 }
 
-var pubsubShardnumsubRow = command.Row{
+var pubsubShardnumsubSpec = command.Spec{
 	Name:       "shardnumsub",
 	Number:     164,
 	Group:      command.GroupPubSub,

@@ -7,22 +7,22 @@ import (
 
 // Commands are the commands of this package.
 var Commands = []session.Command{
-	{Row: &subscribeRow, Run: subscribe(channel)},
-	{Row: &psubscribeRow, Run: subscribe(pattern)},
-	{Row: &ssubscribeRow, Run: subscribe(shardChannel)},
-	{Row: &unsubscribeRow, Run: unsubscribe(channel)},
-	{Row: &punsubscribeRow, Run: unsubscribe(pattern)},
-	{Row: &sunsubscribeRow, Run: unsubscribe(shardChannel)},
-	{Row: &monitorRow, Run: monitor},
-	{Row: &publishRow, Run: publish(channel)},
-	{Row: &spublishRow, Run: publish(shardChannel)},
-	{Row: &pubsubRow},
-	{Row: &pubsubChannelsRow, Run: channels(channel)},
-	{Row: &pubsubShardchannelsRow, Run: channels(shardChannel)},
-	{Row: &pubsubNumsubRow, Run: numsub(channel)},
-	{Row: &pubsubShardnumsubRow, Run: numsub(shardChannel)},
-	{Row: &pubsubNumpatRow, Run: numpat},
-	{Row: &pubsubHelpRow, Run: help},
+	{Spec: &subscribeSpec, Run: subscribe(channel)},
+	{Spec: &psubscribeSpec, Run: subscribe(pattern)},
+	{Spec: &ssubscribeSpec, Run: subscribe(shardChannel)},
+	{Spec: &unsubscribeSpec, Run: unsubscribe(channel)},
+	{Spec: &punsubscribeSpec, Run: unsubscribe(pattern)},
+	{Spec: &sunsubscribeSpec, Run: unsubscribe(shardChannel)},
+	{Spec: &monitorSpec, Run: monitor},
+	{Spec: &publishSpec, Run: publish(channel)},
+	{Spec: &spublishSpec, Run: publish(shardChannel)},
+	{Spec: &pubsubSpec},
+	{Spec: &pubsubChannelsSpec, Run: channels(channel)},
+	{Spec: &pubsubShardchannelsSpec, Run: channels(shardChannel)},
+	{Spec: &pubsubNumsubSpec, Run: numsub(channel)},
+	{Spec: &pubsubShardnumsubSpec, Run: numsub(shardChannel)},
+	{Spec: &pubsubNumpatSpec, Run: numpat},
+	{Spec: &pubsubHelpSpec, Run: help},
 }
 
 // The first elements of what answers a subscription, and its end.

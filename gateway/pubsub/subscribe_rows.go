@@ -4,7 +4,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var subscribeRow = command.Row{
+var subscribeSpec = command.Spec{
 	Name:       "subscribe",
 	Number:     212,
 	Group:      command.GroupPubSub,
@@ -19,7 +19,7 @@ var subscribeRow = command.Row{
 	},
 }
 
-var unsubscribeRow = command.Row{
+var unsubscribeSpec = command.Spec{
 	Name:       "unsubscribe",
 	Number:     231,
 	Group:      command.GroupPubSub,
@@ -34,7 +34,7 @@ var unsubscribeRow = command.Row{
 	},
 }
 
-var psubscribeRow = command.Row{
+var psubscribeSpec = command.Spec{
 	Name:       "psubscribe",
 	Number:     155,
 	Group:      command.GroupPubSub,
@@ -51,7 +51,7 @@ var psubscribeRow = command.Row{
 	},
 }
 
-var punsubscribeRow = command.Row{
+var punsubscribeSpec = command.Spec{
 	Name:       "punsubscribe",
 	Number:     165,
 	Group:      command.GroupPubSub,
@@ -66,7 +66,7 @@ var punsubscribeRow = command.Row{
 	},
 }
 
-var ssubscribeRow = command.Row{
+var ssubscribeSpec = command.Spec{
 	Name:       "ssubscribe",
 	Number:     210,
 	Group:      command.GroupPubSub,
@@ -84,7 +84,7 @@ var ssubscribeRow = command.Row{
 	},
 }
 
-var sunsubscribeRow = command.Row{
+var sunsubscribeSpec = command.Spec{
 	Name:       "sunsubscribe",
 	Number:     216,
 	Group:      command.GroupPubSub,

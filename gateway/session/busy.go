@@ -17,7 +17,7 @@ import (
 const busyName = "~busy"
 
 // ~busy <node> <kind> tells which saga.ScriptKind of slow scripts a node runs.
-var busyRow = command.Row{
+var busySpec = command.Spec{
 	Name: busyName, Number: 411, Group: command.GroupScripting, Arity: 3,
 	Flags: command.Internal, Route: command.RouteLocal,
 }

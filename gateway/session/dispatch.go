@@ -266,7 +266,7 @@ func (s *Session) answer(out *reply.Writer) {
 	s.router.ended()
 	s.Replies.write(out.Buf)
 	if out.Errs > 0 {
-		if s.w.erred(s.last, out.Buf, out.Errs); s.last.Row == &execRow {
+		if s.w.erred(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
 			s.tx.countFailed(out.Buf)
 		}
 	}

@@ -35,9 +35,9 @@ func newClient(t testing.TB) *client { return newClientOf(t, 0) }
 // newClientOf is newClient of a node that prefetches from so many keys on.
 func newClientOf(t testing.TB, coldKeys int) *client {
 	t.Helper()
-	rows := make([]*command.Row, len(session.Commands))
+	rows := make([]*command.Spec, len(session.Commands))
 	for i := range session.Commands {
-		rows[i] = session.Commands[i].Row
+		rows[i] = session.Commands[i].Spec
 	}
 	node, err := coordinator.Start(coordinator.Options{
 		Shards: 16, Seed: 1, Locals: rows, Effects: noEffects{},

@@ -21,7 +21,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	if s.run(info, args); info.Row == &execRow && s.Conn.Paused() && s.Replies.len() == 0 { // the commands of one in flight were shown
+	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 { // the commands of one in flight were shown
 		s.router.unseen = shown
 		return
 	}

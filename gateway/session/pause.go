@@ -112,7 +112,7 @@ func (p *pause) holds(s *Session, args [][]byte) bool {
 		return false
 	}
 	flags := s.Server.Env.FlagsOf(info, args)
-	if info.Row == &execRow && s.tx.queue != nil {
+	if info.Spec == &execSpec && s.tx.queue != nil {
 		flags |= s.tx.queue.flags(s.Server.Env)
 	}
 	return !p.writes || flags&(command.Write|command.MayReplicate) != 0

@@ -189,13 +189,13 @@ func (s *Session) refuse(info *command.Info, err reply.Error) {
 	}
 	if info != nil {
 		s.w.calls.of(info).rejected++
-		if info.Row == &execRow {
+		if info.Spec == &execSpec {
 			s.tx.queue = nil
 			s.tx.unwatch()
 			err = abortedBy(err)
 		}
 		// Redis runs WATCH while it loads, so a client does not expect its EXEC to be unguarded after this refusal.
-		if info.Row == &watchRow && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
+		if info.Spec == &watchSpec && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
 			s.tx.watchError = err
 		}
 	}

@@ -4,17 +4,17 @@ import "github.com/troupedb/troupe/shard/command"
 
 // Commands are the commands of transactions.
 var Commands = []Command{
-	{Row: &busyRow, Here: busyHere},
-	{Row: &deniedRow, Run: answerDenied},
-	{Row: &discardRow, Run: discard},
-	{Row: &execRow, Run: exec},
-	{Row: &multiRow, Run: multi},
-	{Row: &scriptBodyRow, Here: scriptBodyHere},
-	{Row: &unwatchRow, Run: unwatchAll},
-	{Row: &watchRow, Run: watch},
+	{Spec: &busySpec, Here: busyHere},
+	{Spec: &deniedSpec, Run: answerDenied},
+	{Spec: &discardSpec, Run: discard},
+	{Spec: &execSpec, Run: exec},
+	{Spec: &multiSpec, Run: multi},
+	{Spec: &scriptBodySpec, Here: scriptBodyHere},
+	{Spec: &unwatchSpec, Run: unwatchAll},
+	{Spec: &watchSpec, Run: watch},
 }
 
-var multiRow = command.Row{
+var multiSpec = command.Spec{
 	Name:       "multi",
 	Number:     142,
 	Group:      command.GroupTransactions,
@@ -27,7 +27,7 @@ var multiRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var execRow = command.Row{
+var execSpec = command.Spec{
 	Name:       "exec",
 	Number:     82,
 	Group:      command.GroupTransactions,
@@ -40,7 +40,7 @@ var execRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var discardRow = command.Row{
+var discardSpec = command.Spec{
 	Name:       "discard",
 	Number:     76,
 	Group:      command.GroupTransactions,
@@ -53,7 +53,7 @@ var discardRow = command.Row{
 	Route:      command.RouteLocal,
 }
 
-var watchRow = command.Row{
+var watchSpec = command.Spec{
 	Name:       "watch",
 	Number:     233,
 	Group:      command.GroupTransactions,
@@ -72,7 +72,7 @@ var watchRow = command.Row{
 	},
 }
 
-var unwatchRow = command.Row{
+var unwatchSpec = command.Spec{
 	Name:       "unwatch",
 	Number:     232,
 	Group:      command.GroupTransactions,

@@ -19,7 +19,7 @@ import (
 const scriptBodyName = "~scriptbody"
 
 // ~scriptbody <sha1> replies with the text of a script, or null.
-var scriptBodyRow = command.Row{
+var scriptBodySpec = command.Spec{
 	Name: scriptBodyName, Number: 297, Group: command.GroupScripting, Arity: 2,
 	Flags: command.Internal, Route: command.RouteLocal,
 }

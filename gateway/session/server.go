@@ -43,8 +43,8 @@ type LocalCall struct {
 
 // Command is a row with its local handler.
 type Command struct {
-	Row *command.Row
-	Run LocalHandler
+	Spec *command.Spec
+	Run  LocalHandler
 	// Here, if not nil, is a node's part of a command that concerns all nodes. It runs when another
 	// node asks for it with the same words.
 	Here HereHandler
@@ -297,12 +297,12 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 		srv.monitorScriptCalls(calls)
 	}
 	env.Denied = deniedInScript
-	byRow := map[*command.Row]Command{}
+	bySpec := map[*command.Spec]Command{}
 	for _, c := range commands {
-		byRow[c.Row] = c
+		bySpec[c.Spec] = c
 	}
 	for _, info := range env.Table.All() {
-		srv.commands[info.ID] = byRow[info.Row]
+		srv.commands[info.ID] = bySpec[info.Spec]
 	}
 	return srv
 }

@@ -35,7 +35,7 @@ const (
 
 // quick tells whether a command's time does not depend on how large its value is.
 func quick(info *command.Info) bool {
-	return info.Flags&command.Fast != 0 && info.Flags&command.Blocking == 0 || info.Row.Complexity == "O(1)"
+	return info.Flags&command.Fast != 0 && info.Flags&command.Blocking == 0 || info.Spec.Complexity == "O(1)"
 }
 
 // timesAll tells whether each call of a command with so many words is timed.

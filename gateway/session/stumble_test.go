@@ -62,14 +62,14 @@ func TestPanicOfPostedCommand(t *testing.T) {
 
 // stumblingSaga is a command on keys, whose program panics.
 func stumblingSaga(t *testing.T) {
-	row := command.Row{
+	row := command.Spec{
 		Name: "stumble", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
 			{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 		}, Route: command.RouteSaga,
 	}
 	before := conn.Programs
 	t.Cleanup(func() { conn.Programs = before })
-	conn.Programs = append(slices.Clone(before), saga.Command{Row: &row, Run: func(t *saga.Tx) {
+	conn.Programs = append(slices.Clone(before), saga.Command{Spec: &row, Run: func(t *saga.Tx) {
 		t.Out.Array(7)
 		panic("stumbled")
 	}})

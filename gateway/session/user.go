@@ -93,7 +93,7 @@ func (srv *Server) UsersChanged() {
 func (s *Session) refreshUser(users *acl.Users) {
 	s.User = users.Now(s.User)
 	switch deleted := s.User == acl.Nobody; {
-	case deleted && s.last != nil && (s.last.Row == &execRow || isACL(s.last)):
+	case deleted && s.last != nil && (s.last.Spec == &execSpec || isACL(s.last)):
 		s.closeDeletedUser()
 	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s):
 		s.Conn.CloseAfterReply() // it gets no more messages
@@ -141,7 +141,7 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 }
 
 // ~denied <reason> takes the place of a queued command that its user may not run any more.
-var deniedRow = command.Row{
+var deniedSpec = command.Spec{
 	Name: "~denied", Number: 574, Group: command.GroupTransactions, Arity: 2,
 	Flags: command.Internal | command.Admin, Route: command.RouteLocal,
 }
@@ -162,7 +162,7 @@ func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
 			s.logDenial(d, contextOf(true), s.User.Name)
-			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedRow.Name), Args: [][]byte{[]byte(deniedRow.Name), []byte(deniedInExec[d.Reason])}}
+			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedSpec.Name), Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}
 }

@@ -19,10 +19,10 @@ import (
 )
 
 // Programs are the commands of this package that span shards.
-var Programs = []saga.Command{{Row: &snapshotRow, Run: moment}}
+var Programs = []saga.Command{{Spec: &snapshotSpec, Run: moment}}
 
 // ~snapshot <name> is the moment. It replies OK or an error.
-var snapshotRow = command.Row{
+var snapshotSpec = command.Spec{
 	Name: "~snapshot", Number: 592, Group: command.GroupServer, Arity: 2,
 	Flags: command.ReadOnly | command.Internal, Route: command.RouteBroadcast,
 }
@@ -173,7 +173,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 			time.Sleep(idleWalk)
 		}
 	}
-	if err := session.Do(ctx, s.x.srv, snapshotRow.Name, []byte(s.name)); err != nil {
+	if err := session.Do(ctx, s.x.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
 	snap.Time = time.Now()

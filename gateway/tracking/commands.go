@@ -15,14 +15,14 @@ import (
 
 // Commands are those subcommands of CLIENT that are about copies of keys.
 var Commands = []session.Command{
-	{Row: &CachingRow, Run: caching},
-	{Row: &GetredirRow, Run: getredir},
-	{Row: &Row, Run: track, Here: clientHere},
-	{Row: &InfoRow, Run: info},
+	{Spec: &CachingSpec, Run: caching},
+	{Spec: &GetredirSpec, Run: getredir},
+	{Spec: &TrackingSpec, Run: track, Here: clientHere},
+	{Spec: &TrackingInfoSpec, Run: info},
 }
 
 // Row is CLIENT TRACKING.
-var Row = command.Row{
+var TrackingSpec = command.Spec{
 	Name:       "tracking",
 	Number:     410,
 	Group:      command.GroupConnection,
@@ -48,7 +48,7 @@ var Row = command.Row{
 }
 
 // CachingRow is CLIENT CACHING.
-var CachingRow = command.Row{
+var CachingSpec = command.Spec{
 	Name:       "caching",
 	Number:     407,
 	Group:      command.GroupConnection,
@@ -68,7 +68,7 @@ var CachingRow = command.Row{
 }
 
 // GetredirRow is CLIENT GETREDIR.
-var GetredirRow = command.Row{
+var GetredirSpec = command.Spec{
 	Name:       "getredir",
 	Number:     408,
 	Group:      command.GroupConnection,
@@ -82,7 +82,7 @@ var GetredirRow = command.Row{
 }
 
 // InfoRow is CLIENT TRACKINGINFO.
-var InfoRow = command.Row{
+var TrackingInfoSpec = command.Spec{
 	Name:       "trackinginfo",
 	Number:     409,
 	Group:      command.GroupConnection,

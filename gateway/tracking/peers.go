@@ -40,7 +40,7 @@ func (t *Tracker) Follow(d *directory.Topology) {
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != directory.Down && t.nodes[m.Number] == nil && !d.Lacks(m.Number, Row.Number) {
+		if m.Number != d.Self && m.State != directory.Down && t.nodes[m.Number] == nil && !d.Lacks(m.Number, TrackingSpec.Number) {
 			t.nodes[m.Number] = &node{number: m.Number, incarnation: m.Incarnation, missed: t.version > 0}
 		}
 	}

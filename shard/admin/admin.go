@@ -11,8 +11,8 @@ import (
 
 // Commands are the steps of this package.
 var Commands = []engine.Command{
-	{Row: &statsSpec, Run: stats},
-	{Row: &describeRow, Run: describe},
+	{Spec: &statsSpec, Run: stats},
+	{Spec: &describeSpec, Run: describe},
 }
 
 // Names of the steps.
@@ -37,7 +37,7 @@ type Stats struct {
 type DB struct{ Keys, Volatile, TTL int64 }
 
 // ~figures replies with Figures as a flat array of integers.
-var statsSpec = command.Row{
+var statsSpec = command.Spec{
 	Name: StatsName, Number: 276, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal | command.Fast, Route: command.RouteBroadcast,
 }
@@ -126,7 +126,7 @@ func (d *DB) add(keys, volatile, ttl int64) {
 
 // ~describe <key> replies with the place of the key's record, its size, its clock
 // how long it was idle, its refcount and its encoding, or nothing but a null if there is no key. It shows an expired key too.
-var describeRow = command.Row{
+var describeSpec = command.Spec{
 	Name: DescribeName, Number: 271, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSingle,
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var bitcountRow = command.Row{
+var bitcountSpec = command.Spec{
 	Name:       "bitcount",
 	Number:     4,
 	Group:      command.GroupBitmap,

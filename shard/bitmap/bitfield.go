@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var bitfieldRow = command.Row{
+var bitfieldSpec = command.Spec{
 	Name:       "bitfield",
 	Number:     5,
 	Group:      command.GroupBitmap,
@@ -53,7 +53,7 @@ var bitfieldRow = command.Row{
 	},
 }
 
-var bitfieldRoRow = command.Row{
+var bitfieldRoSpec = command.Spec{
 	Name:       "bitfield_ro",
 	Number:     6,
 	Group:      command.GroupBitmap,

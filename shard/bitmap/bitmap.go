@@ -11,12 +11,12 @@ import (
 
 // Commands are the commands of this package.
 var Commands = []engine.Command{
-	{Row: &bitcountRow, Run: bitcount},
-	{Row: &bitfieldRow, Run: bitfield},
-	{Row: &bitfieldRoRow, Run: bitfieldRO},
-	{Row: &bitposRow, Run: bitpos},
-	{Row: &getbitRow, Run: getbit},
-	{Row: &setbitRow, Run: setbit},
+	{Spec: &bitcountSpec, Run: bitcount},
+	{Spec: &bitfieldSpec, Run: bitfield},
+	{Spec: &bitfieldRoSpec, Run: bitfieldRO},
+	{Spec: &bitposSpec, Run: bitpos},
+	{Spec: &getbitSpec, Run: getbit},
+	{Spec: &setbitSpec, Run: setbit},
 }
 
 // The error texts of these commands alone.

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var bitposRow = command.Row{
+var bitposSpec = command.Spec{
 	Name:       "bitpos",
 	Number:     8,
 	Group:      command.GroupBitmap,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var getbitRow = command.Row{
+var getbitSpec = command.Spec{
 	Name:       "getbit",
 	Number:     94,
 	Group:      command.GroupBitmap,

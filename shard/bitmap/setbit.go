@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var setbitRow = command.Row{
+var setbitSpec = command.Spec{
 	Name:       "setbit",
 	Number:     191,
 	Group:      command.GroupBitmap,

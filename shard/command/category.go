@@ -46,7 +46,7 @@ var impliedCategories = [...]struct {
 // Categories are the ACL categories of the command: those of the row and those
 // that its flags imply. Scripting commands that only read are not in @read, and
 // what is not @fast is @slow.
-func (r *Row) Categories() Category {
+func (r *Spec) Categories() Category {
 	cats := r.ACL
 	for _, implied := range impliedCategories {
 		if r.Flags&implied.flag != 0 {

@@ -6,7 +6,7 @@ import (
 )
 
 // check finds what contradicts itself in a row, so that no layer meets it later.
-func (r *Row) check(container *Row) error {
+func (r *Spec) check(container *Spec) error {
 	if err := r.checkName(); err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (r *Row) check(container *Row) error {
 	return r.checkArgs(r.Args)
 }
 
-func (r *Row) checkName() error {
+func (r *Spec) checkName() error {
 	if r.Name == "" {
 		return errors.New("has no name")
 	}
@@ -46,7 +46,7 @@ func (r *Row) checkName() error {
 	return nil
 }
 
-func (r *Row) checkRoute() error {
+func (r *Spec) checkRoute() error {
 	if r.Route == RouteSingle && r.fixedKey() == 0 {
 		return errors.New("routed by its only key, but has not exactly one key at a fixed place")
 	}
@@ -59,7 +59,7 @@ func (r *Row) checkRoute() error {
 	return nil
 }
 
-func (r *Row) checkKeys() error {
+func (r *Spec) checkKeys() error {
 	least := max(r.Arity, -r.Arity)
 	for i := range r.Keys {
 		spec := &r.Keys[i]
@@ -94,7 +94,7 @@ func (s *KeySpec) check() error {
 	return nil
 }
 
-func (r *Row) checkArgs(args []Arg) error {
+func (r *Spec) checkArgs(args []Arg) error {
 	for i := range args {
 		arg := &args[i]
 		holds := arg.Type == ArgOneOf || arg.Type == ArgBlock

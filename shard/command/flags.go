@@ -47,7 +47,7 @@ func (a KeyAccess) AppendNames(dst []string) []string {
 
 // FullName is the name that error texts and COMMAND use: "get", or
 // "config|get" for a subcommand, whose container is parent.
-func (r *Row) FullName(parent *Row) string {
+func (r *Spec) FullName(parent *Spec) string {
 	if parent == nil {
 		return r.Name
 	}
@@ -57,11 +57,11 @@ func (r *Row) FullName(parent *Row) string {
 // CannotWrite reports whether the spec proves that the command changes nothing. Only such a command may be sent again,
 // or be reported as not executed, when its response is lost. The absence of the Write flag proves nothing, because
 // EVAL, FCALL and PUBLISH do not have it, and PFCOUNT even has the ReadOnly flag although it updates its key.
-func (r *Row) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
+func (r *Spec) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
 
 // AdmitsArity tells whether a command of this row may have words words, its
 // own name (and its container's) included.
-func (r *Row) AdmitsArity(words int) bool {
+func (r *Spec) AdmitsArity(words int) bool {
 	if r.Arity >= 0 {
 		return words == r.Arity
 	}

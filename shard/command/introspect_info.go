@@ -41,9 +41,9 @@ func (i *Info) writeInfo(w *reply.Writer) {
 	for _, tip := range i.Tips {
 		w.BulkString(tip)
 	}
-	w.Set(len(i.Row.Keys))
-	for k := range i.Row.Keys {
-		i.Row.Keys[k].write(w)
+	w.Set(len(i.Spec.Keys))
+	for k := range i.Spec.Keys {
+		i.Spec.Keys[k].write(w)
 	}
 	if len(i.children) == 0 {
 		w.Set(0)

@@ -32,14 +32,14 @@ func TestCommandHelpNamesEverySubcommand(t *testing.T) {
 
 // TestDocsForm: what only some commands have comes in Redis's order and types.
 func TestDocsForm(t *testing.T) {
-	row := &command.Row{
+	row := &command.Spec{
 		Name: "old", Group: command.GroupGeneric, Since: "1.0.0", Summary: "s", Complexity: "c", Arity: 2,
 		Keys: command.Key1(command.RO), Deprecated: "2.0.0", ReplacedBy: "`NEW`", SysCmd: true,
 		History: []command.Change{{Since: "1.2.0", What: "w"}},
 		Args: []command.Arg{{Name: "key", Type: command.ArgKey},
 			{Name: "empty", Type: command.ArgPureToken, Optional: true, Multiple: true, MultipleToken: true}},
 	}
-	table, err := command.NewTable([]*command.Row{row})
+	table, err := command.NewTable([]*command.Spec{row})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ type KeyPos struct {
 const ErrInvalidArgs reply.Error = "ERR Invalid arguments specified for command"
 
 // HasKeys tells whether the command can have keys at all.
-func (r *Row) HasKeys() bool {
+func (r *Spec) HasKeys() bool {
 	for i := range r.Keys {
 		if r.Keys[i].Access&NotKey == 0 {
 			return true
@@ -40,17 +40,17 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 		if info.KeyPos >= len(args) {
 			return dst, ErrInvalidArgs
 		}
-		return append(dst, KeyPos{info.KeyPos, info.Row.Keys[0].Access}), nil
+		return append(dst, KeyPos{info.KeyPos, info.Spec.Keys[0].Access}), nil
 	}
 	start := len(dst)
-	dst, fit := info.Row.specKeys(args, dst)
+	dst, fit := info.Spec.specKeys(args, dst)
 	if info.find != nil && !fit {
 		dst, fit = info.find(args, dst[:start]), true
 	}
 	if fit && len(dst) > start {
 		return dst, nil
 	}
-	if loose := info.Row.looseKeys(args, dst[:start]); len(loose) > start {
+	if loose := info.Spec.looseKeys(args, dst[:start]); len(loose) > start {
 		return loose, nil
 	}
 	if !info.HasKeys() || info.Flags&NoMandatoryKeys != 0 {
@@ -61,7 +61,7 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 
 // specKeys finds keys by the row's specs; fit tells whether all of them fit the
 // arguments and suffice for them.
-func (r *Row) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, fit bool) {
+func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, fit bool) {
 	fit = true
 	for i := range r.Keys {
 		spec := &r.Keys[i]
@@ -137,7 +137,7 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 // looseKeys is what Redis falls back to where a count of keys is not written
 // as it should be ("+2", " 2", "2x"): it reads the number that the word begins
 // with, and the keys so found have no known access.
-func (r *Row) looseKeys(args [][]byte, dst []KeyPos) []KeyPos {
+func (r *Spec) looseKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	store, counted := 0, (*KeySpec)(nil)
 	for i := range r.Keys {
 		if r.Keys[i].Find.ByCount {

@@ -7,7 +7,7 @@ func (s *KeySpec) unknown() bool {
 
 // needsFinder tells that the row's specs alone do not say which keys there are
 // and what becomes of them.
-func (r *Row) needsFinder() bool {
+func (r *Spec) needsFinder() bool {
 	for i := range r.Keys {
 		if r.Keys[i].unknown() || r.Keys[i].insufficient() {
 			return true
@@ -27,7 +27,7 @@ func (s *KeySpec) plainRange() bool {
 
 // fixedKey is the position of the only key of a command that always has exactly
 // this one; 0 for any other command.
-func (r *Row) fixedKey() int {
+func (r *Spec) fixedKey() int {
 	if len(r.Keys) != 1 {
 		return 0
 	}
@@ -44,7 +44,7 @@ type legacyKeys struct{ first, last, step int }
 
 // legacy joins the row's specs into one range. movable tells that the range
 // does not cover all keys.
-func (r *Row) legacy() (keys legacyKeys, movable bool) {
+func (r *Spec) legacy() (keys legacyKeys, movable bool) {
 	if len(r.Keys) == 0 {
 		return legacyKeys{}, false
 	}

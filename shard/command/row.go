@@ -2,7 +2,7 @@ package command
 
 // Row is the declaration of one command, or of one subcommand of a container
 // command (CONFIG, OBJECT, ...). It never changes once a Table holds it.
-type Row struct {
+type Spec struct {
 	Name string // lower case; a subcommand's own word, without the container's
 	// Number names the command between nodes, for ever: nodes of other versions know it by
 	// that. A new command gets the next one that is free, see gateway/testdata/numbers.txt. 0 is for
@@ -28,7 +28,7 @@ type Row struct {
 	Deprecated string   // Redis version that advised against it; empty: none did
 	ReplacedBy string   // what to use instead, for a deprecated command
 	SysCmd     bool     // documented as meant for servers, not for people
-	Subs       []*Row   // for a container command
+	Subs       []*Spec  // for a container command
 }
 
 // Change is one line of a command's history.

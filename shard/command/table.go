@@ -8,7 +8,7 @@ import (
 
 // Info is a row in its place in a Table.
 type Info struct {
-	*Row
+	*Spec
 	ID       int    // its place in the Table, of this process alone
 	Number   uint16 // the row's
 	Parent   *Info  // the container, for a subcommand
@@ -42,15 +42,15 @@ type Table struct {
 // NewTable joins lists of rows. IDs are given in the order of the lists, a
 // subcommand's after its container's. It fails on two rows of one name and on a
 // row that contradicts itself, and says which.
-func NewTable(lists ...[]*Row) (*Table, error) {
+func NewTable(lists ...[]*Spec) (*Table, error) {
 	rows := 0
 	for _, list := range lists {
 		rows += len(list)
 	}
 	t := &Table{names: newNameIndex(rows), internal: map[string]*Info{}}
 	for _, list := range lists {
-		for _, row := range list {
-			if err := t.add(row); err != nil {
+		for _, spec := range list {
+			if err := t.add(spec); err != nil {
 				return nil, err
 			}
 		}
@@ -106,20 +106,20 @@ func (t *Table) Numbers() string {
 	return string(set)
 }
 
-func (t *Table) add(row *Row) error {
-	info, err := t.enter(row, nil)
+func (t *Table) add(spec *Spec) error {
+	info, err := t.enter(spec, nil)
 	if err != nil {
 		return err
 	}
-	if row.Flags&Internal != 0 {
+	if spec.Flags&Internal != 0 {
 		return t.addInternal(info)
 	}
 	if t.names.add(info) != nil {
-		return fmt.Errorf("command %q: declared twice", row.Name)
+		return fmt.Errorf("command %q: declared twice", spec.Name)
 	}
 	t.top = append(t.top, info)
-	info.subs = newNameIndex(len(row.Subs))
-	for _, sub := range row.Subs {
+	info.subs = newNameIndex(len(spec.Subs))
+	for _, sub := range spec.Subs {
 		child, err := t.enter(sub, info)
 		if err != nil {
 			return err
@@ -133,7 +133,7 @@ func (t *Table) add(row *Row) error {
 }
 
 func (t *Table) addInternal(info *Info) error {
-	if len(info.Row.Subs) > 0 {
+	if len(info.Spec.Subs) > 0 {
 		return fmt.Errorf("command %q: an internal command has no subcommands", info.Name)
 	}
 	if t.internal[info.Name] != nil {
@@ -144,21 +144,21 @@ func (t *Table) addInternal(info *Info) error {
 }
 
 // enter checks row and gives it the next ID.
-func (t *Table) enter(row *Row, parent *Info) (*Info, error) {
-	info := &Info{Row: row, ID: len(t.all), Number: row.Number, Parent: parent}
-	var container *Row
+func (t *Table) enter(spec *Spec, parent *Info) (*Info, error) {
+	info := &Info{Spec: spec, ID: len(t.all), Number: spec.Number, Parent: parent}
+	var container *Spec
 	if parent != nil {
-		container = parent.Row
+		container = parent.Spec
 	}
-	info.FullName = row.FullName(container)
-	if err := row.check(container); err != nil {
+	info.FullName = spec.FullName(container)
+	if err := spec.check(container); err != nil {
 		return nil, fmt.Errorf("command %q: %w", info.FullName, err)
 	}
-	info.cats = row.Categories()
-	info.legacy, _ = row.legacy()
-	info.KeyPos = row.fixedKey()
+	info.cats = spec.Categories()
+	info.legacy, _ = spec.legacy()
+	info.KeyPos = spec.fixedKey()
 	info.find = keyFinders[info.FullName]
-	if info.find == nil && row.needsFinder() {
+	if info.find == nil && spec.needsFinder() {
 		return nil, fmt.Errorf("command %q: has key specs that do not suffice, and no key finder", info.FullName)
 	}
 	t.all = append(t.all, info)

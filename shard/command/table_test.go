@@ -11,14 +11,14 @@ import (
 
 func recordedTable(t testing.TB) *command.Table {
 	t.Helper()
-	table, err := command.NewTable(commandtest.Rows(t), internalRows)
+	table, err := command.NewTable(commandtest.Specs(t), internalRows)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return table
 }
 
-var internalRows = []*command.Row{
+var internalRows = []*command.Spec{
 	{Name: "half-of-mset", Arity: -3, Flags: command.Internal | command.Write, Route: command.RouteLocal},
 }
 
@@ -95,7 +95,7 @@ func TestInternalRowsAreHidden(t *testing.T) {
 	table := recordedTable(t)
 	name := internalRows[0].Name
 	info := table.Internal(name)
-	if info == nil || info.Row != internalRows[0] || table.ByID(info.ID) != info {
+	if info == nil || info.Spec != internalRows[0] || table.ByID(info.ID) != info {
 		t.Fatalf("Internal(%q) = %v", name, info)
 	}
 	if table.Lookup([]byte(name)) != nil || table.Named([]byte(name)) != nil {
@@ -163,12 +163,12 @@ func TestKeyPos(t *testing.T) {
 
 func TestContradictionsAreRefused(t *testing.T) {
 	key := command.Key1(command.RO)
-	for want, rows := range map[string][]*command.Row{
+	for want, rows := range map[string][]*command.Spec{
 		`command "get": declared twice`:          {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
-		`command "a|b": declared twice`:          {{Name: "a", Arity: -2, Subs: []*command.Row{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
+		`command "a|b": declared twice`:          {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
 		`command "i": declared twice`:            {{Name: "i", Arity: 1, Flags: command.Internal}, {Name: "i", Arity: 1, Flags: command.Internal}},
-		`an internal command has no subcommands`: {{Name: "i", Arity: -2, Flags: command.Internal, Subs: []*command.Row{{Name: "b", Arity: 2}}}},
-		`a subcommand has subcommands`:           {{Name: "a", Arity: -2, Subs: []*command.Row{{Name: "b", Arity: 2, Subs: []*command.Row{{Name: "c", Arity: 2}}}}}},
+		`an internal command has no subcommands`: {{Name: "i", Arity: -2, Flags: command.Internal, Subs: []*command.Spec{{Name: "b", Arity: 2}}}},
+		`a subcommand has subcommands`:           {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2, Subs: []*command.Spec{{Name: "c", Arity: 2}}}}}},
 		`has no name`:                            {{Arity: 1}},
 		`name has 'G'`:                           {{Name: "Get", Arity: 1}},
 		`name has '|'`:                           {{Name: "a|b", Arity: 1}},
@@ -260,10 +260,10 @@ func BenchmarkResolveAndKeys(b *testing.B) {
 
 // Commands are found by the numbers of their rows. Those without get numbers above all others.
 func TestNumbers(t *testing.T) {
-	row := func(name string, number uint16) *command.Row {
-		return &command.Row{Name: name, Number: number, Arity: 1, Route: command.RouteLocal}
+	row := func(name string, number uint16) *command.Spec {
+		return &command.Spec{Name: name, Number: number, Arity: 1, Route: command.RouteLocal}
 	}
-	table, err := command.NewTable([]*command.Row{row("test", 0), row("b", 9), row("a", 2)})
+	table, err := command.NewTable([]*command.Spec{row("test", 0), row("b", 9), row("a", 2)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -280,10 +280,10 @@ func TestNumbers(t *testing.T) {
 	if got := table.Numbers(); got != "\x04\x06" {
 		t.Errorf("numbers %q", got)
 	}
-	if _, err := command.NewTable([]*command.Row{row("a", 2), row("b", 2)}); err == nil {
+	if _, err := command.NewTable([]*command.Spec{row("a", 2), row("b", 2)}); err == nil {
 		t.Error("two commands have one number")
 	}
-	if _, err := command.NewTable([]*command.Row{row("a", command.MaxNumber+1)}); err == nil {
+	if _, err := command.NewTable([]*command.Spec{row("a", command.MaxNumber+1)}); err == nil {
 		t.Error("a number has no limit")
 	}
 }

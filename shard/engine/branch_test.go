@@ -31,7 +31,7 @@ type part struct {
 func newPart(t testing.TB) *part {
 	t.Helper()
 	p := &part{
-		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Row: &boomRow, Run: boom}})),
+		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Spec: &boomRow, Run: boom}})),
 		t:       t, attempts: map[engine.SagaID]uint64{},
 	}
 	p.Engine.Join(2, p)
@@ -289,7 +289,7 @@ func TestReminders(t *testing.T) {
 	p.expect("7 wound", "6 waits")
 }
 
-var boomRow = command.Row{
+var boomRow = command.Spec{
 	Name: "boom", Arity: 2, Flags: command.Write, Keys: command.Key1(command.RW), Route: command.RouteSingle,
 }
 

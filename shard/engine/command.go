@@ -8,20 +8,20 @@ type Handler func(c *Ctx)
 
 // Command joins a row to its handler. The type packages list theirs as Commands.
 type Command struct {
-	Row *command.Row
-	Run Handler
+	Spec *command.Spec
+	Run  Handler
 }
 
 // Handlers returns the handlers of commands by the IDs that table gave their
 // rows. Rows of other layers have none.
 func Handlers(table *command.Table, commands []Command) []Handler {
-	byRow := make(map[*command.Row]Handler, len(commands))
+	bySpec := make(map[*command.Spec]Handler, len(commands))
 	for _, c := range commands {
-		byRow[c.Row] = c.Run
+		bySpec[c.Spec] = c.Run
 	}
 	handlers := make([]Handler, table.Len())
 	for id := range handlers {
-		handlers[id] = byRow[table.ByID(id).Row]
+		handlers[id] = bySpec[table.ByID(id).Spec]
 	}
 	return handlers
 }

@@ -37,7 +37,7 @@ const (
 	SliceHead = 8
 )
 
-var readSliceRow = command.Row{
+var readSliceSpec = command.Spec{
 	Name: ReadSlice, Number: 468, Group: command.GroupGeneric, Arity: -6, Flags: command.ReadOnly | command.Internal,
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 }
@@ -46,9 +46,9 @@ var readSliceRow = command.Row{
 func ReadSliceOf(commands []Command) Command {
 	byName := make(map[string]Handler, len(commands))
 	for _, c := range commands {
-		byName[c.Row.Name] = c.Run
+		byName[c.Spec.Name] = c.Run
 	}
-	return Command{Row: &readSliceRow, Run: func(c *Ctx) {
+	return Command{Spec: &readSliceSpec, Run: func(c *Ctx) {
 		from, _ := num.ParseInt(c.Args[2]) // both are a program's
 		most, _ := num.ParseInt(c.Args[3])
 		run, start := byName[string(c.Args[4])], len(c.Out.Buf)

@@ -40,7 +40,7 @@ type Harness struct {
 // configuration; every class of keyspace events is on. change may change its options.
 func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options)) *Harness {
 	t.Helper()
-	table, err := command.NewTable(Rows(commands))
+	table, err := command.NewTable(Specs(commands))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,19 +61,19 @@ func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options
 
 // Rows returns the rows of commands that a table takes: subcommands come with
 // their containers.
-func Rows(commands []engine.Command) (rows []*command.Row) {
-	sub := map[*command.Row]bool{}
+func Specs(commands []engine.Command) (specs []*command.Spec) {
+	sub := map[*command.Spec]bool{}
 	for _, c := range commands {
-		for _, s := range c.Row.Subs {
+		for _, s := range c.Spec.Subs {
 			sub[s] = true
 		}
 	}
 	for _, c := range commands {
-		if !sub[c.Row] {
-			rows = append(rows, c.Row)
+		if !sub[c.Spec] {
+			specs = append(specs, c.Spec)
 		}
 	}
-	return rows
+	return specs
 }
 
 type effects Harness

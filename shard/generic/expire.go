@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var expireRow = command.Row{
+var expireSpec = command.Spec{
 	Name:       "expire",
 	Number:     84,
 	Group:      command.GroupGeneric,
@@ -36,7 +36,7 @@ var expireRow = command.Row{
 	},
 }
 
-var pexpireRow = command.Row{
+var pexpireSpec = command.Spec{
 	Name:       "pexpire",
 	Number:     150,
 	Group:      command.GroupGeneric,
@@ -63,7 +63,7 @@ var pexpireRow = command.Row{
 	},
 }
 
-var expireatRow = command.Row{
+var expireatSpec = command.Spec{
 	Name:       "expireat",
 	Number:     85,
 	Group:      command.GroupGeneric,
@@ -90,7 +90,7 @@ var expireatRow = command.Row{
 	},
 }
 
-var pexpireatRow = command.Row{
+var pexpireatSpec = command.Spec{
 	Name:       "pexpireat",
 	Number:     151,
 	Group:      command.GroupGeneric,

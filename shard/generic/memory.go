@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var memoryRow = command.Row{
+var memorySpec = command.Spec{
 	Name:       "memory",
 	Number:     135,
 	Group:      command.GroupServer,
@@ -16,19 +16,19 @@ var memoryRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&MemoryDoctorRow,
-		&MemoryHelpRow,
-		&MemoryMallocStatsRow,
-		&MemoryPurgeRow,
-		&MemoryStatsRow,
-		&memoryUsageRow,
+	Subs: []*command.Spec{
+		&MemoryDoctorSpec,
+		&MemoryHelpSpec,
+		&MemoryMallocStatsSpec,
+		&MemoryPurgeSpec,
+		&MemoryStatsSpec,
+		&memoryUsageSpec,
 	},
 }
 
 // MemoryHelpRow is MEMORY HELP's. It has no key, so its handler is a program of
 // the coordinator.
-var MemoryHelpRow = command.Row{
+var MemoryHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     136,
 	Group:      command.GroupServer,
@@ -40,7 +40,7 @@ var MemoryHelpRow = command.Row{
 	Route:      command.RouteSaga,
 }
 
-var memoryUsageRow = command.Row{
+var memoryUsageSpec = command.Spec{
 	Name:       "usage",
 	Number:     137,
 	Group:      command.GroupServer,

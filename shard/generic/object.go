@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var objectRow = command.Row{
+var objectSpec = command.Spec{
 	Name:       "object",
 	Number:     143,
 	Group:      command.GroupGeneric,
@@ -17,16 +17,16 @@ var objectRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&objectEncodingRow,
-		&objectFreqRow,
-		&ObjectHelpRow,
-		&objectIdletimeRow,
-		&objectRefcountRow,
+	Subs: []*command.Spec{
+		&objectEncodingSpec,
+		&objectFreqSpec,
+		&ObjectHelpSpec,
+		&objectIdletimeSpec,
+		&objectRefcountSpec,
 	},
 }
 
-var objectEncodingRow = command.Row{
+var objectEncodingSpec = command.Spec{
 	Name:       "encoding",
 	Number:     144,
 	Group:      command.GroupGeneric,
@@ -46,7 +46,7 @@ var objectEncodingRow = command.Row{
 	},
 }
 
-var objectFreqRow = command.Row{
+var objectFreqSpec = command.Spec{
 	Name:       "freq",
 	Number:     145,
 	Group:      command.GroupGeneric,
@@ -66,7 +66,7 @@ var objectFreqRow = command.Row{
 	},
 }
 
-var objectIdletimeRow = command.Row{
+var objectIdletimeSpec = command.Spec{
 	Name:       "idletime",
 	Number:     147,
 	Group:      command.GroupGeneric,
@@ -86,7 +86,7 @@ var objectIdletimeRow = command.Row{
 	},
 }
 
-var objectRefcountRow = command.Row{
+var objectRefcountSpec = command.Spec{
 	Name:       "refcount",
 	Number:     148,
 	Group:      command.GroupGeneric,
@@ -108,7 +108,7 @@ var objectRefcountRow = command.Row{
 
 // ObjectHelpRow is OBJECT HELP's. It has no key, so its handler is a program of
 // the coordinator.
-var ObjectHelpRow = command.Row{
+var ObjectHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     146,
 	Group:      command.GroupGeneric,

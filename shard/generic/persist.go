@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var persistRow = command.Row{
+var persistSpec = command.Spec{
 	Name:       "persist",
 	Number:     149,
 	Group:      command.GroupGeneric,

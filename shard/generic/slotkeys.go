@@ -15,7 +15,7 @@ const (
 
 // ~slotlen <slot> replies with how many keys the database has in a slot of the
 // shard.
-var stepSlotLenRow = shardStep(303, SlotLenName, 2, command.ReadOnly|command.Fast)
+var stepSlotLenSpec = shardStep(303, SlotLenName, 2, command.ReadOnly|command.Fast)
 
 func stepSlotLen(c *engine.Ctx) {
 	in, ok := c.Int(1)
@@ -27,7 +27,7 @@ func stepSlotLen(c *engine.Ctx) {
 
 // ~slotkeys <slot> <count> replies with the names of up to count keys that the
 // database has in a slot of the shard, expired ones left out.
-var stepSlotKeysRow = shardStep(302, SlotKeysName, 3, command.ReadOnly)
+var stepSlotKeysSpec = shardStep(302, SlotKeysName, 3, command.ReadOnly)
 
 func stepSlotKeys(c *engine.Ctx) {
 	n, okSlot := c.Int(1)

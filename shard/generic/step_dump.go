@@ -19,7 +19,7 @@ const dumpPart = 128 << 10
 
 // ~dump <key> <place> replies with the part of the key's value that begins there, 0 at first, as RDB files have it;
 // null if there is no key. The caller keeps the key locked until it has all parts.
-var stepDumpRow = keyStep(320, "~dump", 3, command.ReadOnly|command.Varies, command.RO|command.Access)
+var stepDumpSpec = keyStep(320, "~dump", 3, command.ReadOnly|command.Varies, command.RO|command.Access)
 
 func stepDump(c *engine.Ctx) {
 	r := c.Find()
@@ -51,7 +51,7 @@ func stepDump(c *engine.Ctx) {
 // ~load <key> <operations> [<ttl> <use> <option> ...] carries out operations of rdb.ReadPayload for the key. The last ones come with
 // what RESTORE has said: the time to live in milliseconds, 0: none or in the operations; and for how many seconds the
 // key was not used or, with an LFU policy, its frequency, -1: as of a new key; and its options, for replicas. It replies nothing.
-var stepLoadRow = keyStep(321, "~load", -3, command.Write|command.DenyOOM, command.OW|command.Update)
+var stepLoadSpec = keyStep(321, "~load", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	c.KS.Peek(&c.Key) // so that one whose time has come ends as such

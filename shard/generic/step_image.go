@@ -18,7 +18,7 @@ const imageHeader = 8
 // is none, and 0 if it is far longer than so many bytes, or a stream, or the key lives for less
 // than so many milliseconds. With these the expiry is what is left of the key's life: the image is
 // for a node whose clock may be another.
-var stepImageRow = keyStep(283, "~image", -2, command.ReadOnly, command.RO|command.Access)
+var stepImageSpec = keyStep(283, "~image", -2, command.ReadOnly, command.RO|command.Access)
 
 func stepImage(c *engine.Ctx) {
 	switch r := c.Find(); {
@@ -58,7 +58,7 @@ func withinReach(c *engine.Ctx, r data.Ref) bool {
 
 // ~put <key> <image> <event> makes the image the key's value, whatever the key
 // held. It replies nothing.
-var stepPutRow = keyStep(293, "~put", 4, command.Write|command.DenyOOM, command.OW|command.Update)
+var stepPutSpec = keyStep(293, "~put", 4, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepPut(c *engine.Ctx, makers *keyspace.Makers) {
 	image := c.Args[2]
@@ -70,7 +70,7 @@ func stepPut(c *engine.Ctx, makers *keyspace.Makers) {
 }
 
 // ~drop <key> <event> removes a key whose image was taken. It replies nothing.
-var stepDropRow = keyStep(272, "~drop", 3, command.Write, command.RM|command.Delete)
+var stepDropSpec = keyStep(272, "~drop", 3, command.Write, command.RM|command.Delete)
 
 func stepDrop(c *engine.Ctx) {
 	if r := c.KS.Peek(&c.Key); r != 0 {

@@ -9,9 +9,9 @@ import (
 
 // Steps of the programs that count keys, each replying 1 or 0.
 var (
-	stepDelRow    = keyStep(270, "~del", 2, command.Write, command.RM|command.Delete)
-	stepExistsRow = keyStep(275, "~exists", 2, command.ReadOnly|command.Fast, command.RO)
-	stepTouchRow  = keyStep(307, "~touch", 2, command.ReadOnly|command.Fast, command.RO|command.Access)
+	stepDelSpec    = keyStep(270, "~del", 2, command.Write, command.RM|command.Delete)
+	stepExistsSpec = keyStep(275, "~exists", 2, command.ReadOnly|command.Fast, command.RO)
+	stepTouchSpec  = keyStep(307, "~touch", 2, command.ReadOnly|command.Fast, command.RO|command.Access)
 )
 
 func stepDel(c *engine.Ctx) {
@@ -42,7 +42,7 @@ func presence(is bool) int64 {
 
 // ~rename <key> <new name> [NX] does all of RENAME where both names, which the
 // caller has locked, are on this shard: the value itself is moved.
-var stepRenameRow = keyStep(295, "~rename", -3, command.Write|command.Varies, command.RW|command.Access|command.Delete)
+var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Varies, command.RW|command.Access|command.Delete)
 
 func stepRename(c *engine.Ctx) {
 	r := c.Find()
@@ -68,7 +68,7 @@ func stepRename(c *engine.Ctx) {
 
 // ~move <key> <database> does all of MOVE; the caller has the key locked in
 // both databases. It replies 1 or 0.
-var stepMoveRow = keyStep(292, "~move", 3, command.Write|command.Fast|command.Varies, command.RW|command.Access|command.Update)
+var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Varies, command.RW|command.Access|command.Update)
 
 func stepMove(c *engine.Ctx) {
 	db, ok := c.Int(2)
@@ -98,9 +98,9 @@ func arrived(c *engine.Ctx, to keyspace.Key, event string) {
 // ~watch replies with the version that ~unchanged <key> <version> wants to hear
 // again; that replies 1 or 0. ~unwatch replies nothing.
 var (
-	stepWatchRow     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
-	stepUnwatchRow   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
-	stepUnchangedRow = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Varies, command.RO)
+	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
+	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
+	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Varies, command.RO)
 )
 
 func stepWatch(c *engine.Ctx) { c.Out.Int(int64(c.Watch())) }

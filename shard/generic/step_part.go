@@ -8,7 +8,7 @@ import (
 )
 
 // ~fewimage <key> <most> is ~image, but replies with the number of elements if the key has a collection with more.
-var stepFewImageRow = keyStep(464, "~fewimage", 3, command.ReadOnly, command.RO|command.Access)
+var stepSmallImageSpec = keyStep(464, "~fewimage", 3, command.ReadOnly, command.RO|command.Access)
 
 func stepFewImage(c *engine.Ctx) {
 	most, _ := num.ParseInt(c.Args[2]) // the program's
@@ -24,7 +24,7 @@ func stepFewImage(c *engine.Ctx) {
 
 // ~part <key> <place> <db> <to> replies with operations for ~fill that give a part of the key's collection to another key, and
 // with the place of the next part, empty after the last. The first place is empty.
-var stepPartRow = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.Access)
+var stepExportChunkSpec = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.Access)
 
 func stepPart(c *engine.Ctx) {
 	db, _ := num.ParseInt(c.Args[3]) // the program's
@@ -35,7 +35,7 @@ func stepPart(c *engine.Ctx) {
 }
 
 // ~fill <key> <operations> [<event>] carries out operations of ~part. The event comes with the last ones. It replies nothing.
-var stepFillRow = keyStep(466, "~fill", -3, command.Write|command.DenyOOM, command.OW|command.Update)
+var stepImportChunkSpec = keyStep(466, "~fill", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepFill(c *engine.Ctx, makers *keyspace.Makers) {
 	c.KS.Peek(&c.Key) // so that one whose time has come ends as such

@@ -10,7 +10,7 @@ import (
 )
 
 // ~census replies with the number of keys of the database and a random number.
-var stepCensusRow = shardStep(266, "~census", 1, command.ReadOnly|command.Fast)
+var stepKeyCountSpec = shardStep(266, "~census", 1, command.ReadOnly|command.Fast)
 
 func stepCensus(c *engine.Ctx) {
 	c.Out.Array(2)
@@ -20,8 +20,8 @@ func stepCensus(c *engine.Ctx) {
 
 // ~flushdb empties the database, ~flushall all of them. They reply nothing.
 var (
-	stepFlushDBRow  = shardStep(278, "~flushdb", 1, command.Write)
-	stepFlushAllRow = shardStep(277, "~flushall", 1, command.Write)
+	stepFlushDBSpec  = shardStep(278, "~flushdb", 1, command.Write)
+	stepFlushAllSpec = shardStep(277, "~flushall", 1, command.Write)
 )
 
 func stepFlushDB(c *engine.Ctx) { c.Flush(int(c.Key.DB)) }
@@ -33,7 +33,7 @@ func stepFlushAll(c *engine.Ctx) {
 }
 
 // ~swapdb <db> <db> exchanges two databases. It replies nothing.
-var stepSwapDBRow = shardStep(305, "~swapdb", 3, command.Write|command.Fast)
+var stepSwapDBSpec = shardStep(305, "~swapdb", 3, command.Write|command.Fast)
 
 func stepSwapDB(c *engine.Ctx) {
 	a, okA := c.Int(1)
@@ -44,7 +44,7 @@ func stepSwapDB(c *engine.Ctx) {
 }
 
 // ~keys <pattern> replies with the names that match.
-var stepKeysRow = shardStep(286, "~keys", 2, command.ReadOnly)
+var stepKeysSpec = shardStep(286, "~keys", 2, command.ReadOnly)
 
 func stepKeys(c *engine.Ctx) {
 	from := len(c.Out.Buf)
@@ -61,7 +61,7 @@ func writeKeys(c *engine.Ctx, refs []data.Ref) {
 // ~scan <position> <count> <pattern> <type> goes on with a scan of the keyspace
 // at a position of Keyspace.Scan. It replies with the next position, how many keys
 // it looked at, and those that match. An empty type is any; so is the pattern *.
-var stepScanRow = shardStep(296, "~scan", 5, command.ReadOnly)
+var stepScanSpec = shardStep(296, "~scan", 5, command.ReadOnly)
 
 func stepScan(c *engine.Ctx) {
 	pos, okPos := c.Int(1)
@@ -104,7 +104,7 @@ func sameType(name []byte, kind keyspace.Kind) bool {
 }
 
 // ~randomkey replies with a random key of the database, or null.
-var stepRandomKeyRow = shardStep(294, "~randomkey", 1, command.ReadOnly)
+var stepRandomKeySpec = shardStep(294, "~randomkey", 1, command.ReadOnly)
 
 func stepRandomKey(c *engine.Ctx) {
 	r := c.KS.Random(int(c.Key.DB), c.Rand.Uint64)
@@ -116,12 +116,12 @@ func stepRandomKey(c *engine.Ctx) {
 }
 
 // ~moment <name> ends the walk for a snapshot, see engine.Reach. It replies 1 if the copy is exact, else 0.
-var stepMomentRow = shardStep(590, "~moment", 2, command.ReadOnly|command.Varies)
+var stepSnapshotPointSpec = shardStep(590, "~moment", 2, command.ReadOnly|command.Varies)
 
 func stepMoment(c *engine.Ctx) { c.Out.Int(presence(c.Engine().ReachSnapshotPoint(string(c.Args[1])))) }
 
 // ~import <operations> carries out operations of rdb.Read. It replies OK or an error.
-var stepImportRow = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
+var stepImportSpec = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
 
 func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
 	m := keyspace.NewImport(c.KS, makers)

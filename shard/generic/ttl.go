@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var ttlRow = command.Row{
+var ttlSpec = command.Spec{
 	Name:       "ttl",
 	Number:     228,
 	Group:      command.GroupGeneric,
@@ -26,7 +26,7 @@ var ttlRow = command.Row{
 	},
 }
 
-var pttlRow = command.Row{
+var pttlSpec = command.Spec{
 	Name:       "pttl",
 	Number:     156,
 	Group:      command.GroupGeneric,
@@ -47,7 +47,7 @@ var pttlRow = command.Row{
 	},
 }
 
-var expiretimeRow = command.Row{
+var expiretimeSpec = command.Spec{
 	Name:       "expiretime",
 	Number:     86,
 	Group:      command.GroupGeneric,
@@ -64,7 +64,7 @@ var expiretimeRow = command.Row{
 	},
 }
 
-var pexpiretimeRow = command.Row{
+var pexpiretimeSpec = command.Spec{
 	Name:       "pexpiretime",
 	Number:     152,
 	Group:      command.GroupGeneric,

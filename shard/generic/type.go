@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var typeRow = command.Row{
+var typeSpec = command.Spec{
 	Name:       "type",
 	Number:     229,
 	Group:      command.GroupGeneric,

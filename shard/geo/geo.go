@@ -11,18 +11,18 @@ import (
 
 // Commands are the commands of this package.
 var Commands = []engine.Command{
-	{Row: &geoaddRow, Run: geoadd},
-	{Row: &geodistRow, Run: geodist},
-	{Row: &geohashRow, Run: hashes},
-	{Row: &geoposRow, Run: geopos},
-	{Row: &geosearchRow, Run: func(c *engine.Ctx) { search(c, options{general: true}) }},
-	{Row: &georadiusRoRow, Run: func(c *engine.Ctx) { search(c, options{readOnly: true}) }},
-	{Row: &georadiusbymemberRoRow, Run: func(c *engine.Ctx) { search(c, options{readOnly: true, byMember: true}) }},
+	{Spec: &geoaddSpec, Run: geoadd},
+	{Spec: &geodistSpec, Run: geodist},
+	{Spec: &geohashSpec, Run: hashes},
+	{Spec: &geoposSpec, Run: geopos},
+	{Spec: &geosearchSpec, Run: func(c *engine.Ctx) { search(c, options{general: true}) }},
+	{Spec: &georadiusRoSpec, Run: func(c *engine.Ctx) { search(c, options{readOnly: true}) }},
+	{Spec: &georadiusbymemberRoSpec, Run: func(c *engine.Ctx) { search(c, options{readOnly: true, byMember: true}) }},
 
-	{Row: &sliceRow, Run: slice},
-	{Row: &radiusStepRow, Run: func(c *engine.Ctx) { search(c, options{}) }},
-	{Row: &memberStepRow, Run: func(c *engine.Ctx) { search(c, options{byMember: true}) }},
-	{Row: &storeStepRow, Run: func(c *engine.Ctx) { search(c, options{general: true, store: true}) }},
+	{Spec: &chunkSpec, Run: slice},
+	{Spec: &radiusStepSpec, Run: func(c *engine.Ctx) { search(c, options{}) }},
+	{Spec: &memberStepSpec, Run: func(c *engine.Ctx) { search(c, options{byMember: true}) }},
+	{Spec: &storeStepSpec, Run: func(c *engine.Ctx) { search(c, options{general: true, store: true}) }},
 }
 
 // find returns the key's sorted set. there is false if there is no key; ok is false, and the error written, if it holds another type.

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/zset"
 )
 
-var geoaddRow = command.Row{
+var geoaddSpec = command.Spec{
 	Name:       "geoadd",
 	Number:     367,
 	Group:      command.GroupGeo,

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var geodistRow = command.Row{
+var geodistSpec = command.Spec{
 	Name:       "geodist",
 	Number:     368,
 	Group:      command.GroupGeo,

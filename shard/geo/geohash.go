@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var geohashRow = command.Row{
+var geohashSpec = command.Spec{
 	Name:       "geohash",
 	Number:     369,
 	Group:      command.GroupGeo,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var geoposRow = command.Row{
+var geoposSpec = command.Spec{
 	Name:       "geopos",
 	Number:     370,
 	Group:      command.GroupGeo,

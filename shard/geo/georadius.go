@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var georadiusRoRow = command.Row{
+var georadiusRoSpec = command.Spec{
 	Name:       "georadius_ro",
 	Number:     372,
 	Group:      command.GroupGeo,
@@ -26,7 +26,7 @@ var georadiusRoRow = command.Row{
 	},
 }
 
-var georadiusbymemberRoRow = command.Row{
+var georadiusbymemberRoSpec = command.Spec{
 	Name:       "georadiusbymember_ro",
 	Number:     374,
 	Group:      command.GroupGeo,
@@ -58,13 +58,13 @@ func RadiusArgs(byMember bool, anySince string) []command.Arg {
 // The steps of GEORADIUS, GEORADIUSBYMEMBER and GEOSEARCHSTORE take the words of the command, the source key first. They reply as
 // the command does or, if that stores, with member, score, … as ~zstore takes them.
 var (
-	radiusStepRow = stepRow(377, "~georadius", -6)
-	memberStepRow = stepRow(378, "~georadiusbymember", -5)
-	storeStepRow  = stepRow(379, "~geosearchstore", -7)
+	radiusStepSpec = stepSpec(377, "~georadius", -6)
+	memberStepSpec = stepSpec(378, "~georadiusbymember", -5)
+	storeStepSpec  = stepSpec(379, "~geosearchstore", -7)
 )
 
-func stepRow(number uint16, name string, arity int) command.Row {
-	return command.Row{
+func stepSpec(number uint16, name string, arity int) command.Spec {
+	return command.Spec{
 		Name: name, Number: number, Group: command.GroupGeo, Arity: arity, Flags: command.ReadOnly | command.Internal,
 		Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 	}

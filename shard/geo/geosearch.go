@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-var geosearchRow = command.Row{
+var geosearchSpec = command.Spec{
 	Name:       "geosearch",
 	Number:     375,
 	Group:      command.GroupGeo,

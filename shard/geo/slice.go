@@ -16,7 +16,7 @@ import (
 // is empty at first.
 const Slice = "~geoslice"
 
-var sliceRow = command.Row{
+var chunkSpec = command.Spec{
 	Name: Slice, Number: 467, Group: command.GroupGeo, Arity: -5, Flags: command.ReadOnly | command.Internal,
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 }
@@ -60,9 +60,9 @@ func slice(c *engine.Ctx) {
 	most, _ := num.ParseInt(c.Args[2]) // a program's
 	from, o := placeAt(c.Args[3]), options{general: true, store: true}
 	switch string(c.Args[4]) {
-	case radiusStepRow.Name:
+	case radiusStepSpec.Name:
 		o = options{}
-	case memberStepRow.Name:
+	case memberStepSpec.Name:
 		o = options{byMember: true}
 	}
 	c.Args = append([][]byte{c.Args[4], c.Args[1]}, c.Args[5:]...)

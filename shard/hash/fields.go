@@ -10,7 +10,7 @@ import (
 // other and without a header; a key of another type has no fields.
 const Fields = "~hfields"
 
-var fieldsRow = command.Row{
+var fieldsSpec = command.Spec{
 	Name: Fields, Number: 282, Group: command.GroupHash, Arity: -3, Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hdelRow = command.Row{
+var hdelSpec = command.Spec{
 	Name:       "hdel",
 	Number:     99,
 	Group:      command.GroupHash,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hexistsRow = command.Row{
+var hexistsSpec = command.Spec{
 	Name:       "hexists",
 	Number:     101,
 	Group:      command.GroupHash,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hgetRow = command.Row{
+var hgetSpec = command.Spec{
 	Name:       "hget",
 	Number:     102,
 	Group:      command.GroupHash,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hgetallRow = command.Row{
+var hgetallSpec = command.Spec{
 	Name:       "hgetall",
 	Number:     103,
 	Group:      command.GroupHash,
@@ -24,7 +24,7 @@ var hgetallRow = command.Row{
 	},
 }
 
-var hkeysRow = command.Row{
+var hkeysSpec = command.Spec{
 	Name:       "hkeys",
 	Number:     106,
 	Group:      command.GroupHash,
@@ -42,7 +42,7 @@ var hkeysRow = command.Row{
 	},
 }
 
-var hvalsRow = command.Row{
+var hvalsSpec = command.Spec{
 	Name:       "hvals",
 	Number:     115,
 	Group:      command.GroupHash,

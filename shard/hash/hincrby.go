@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var hincrbyRow = command.Row{
+var hincrbySpec = command.Spec{
 	Name:       "hincrby",
 	Number:     104,
 	Group:      command.GroupHash,

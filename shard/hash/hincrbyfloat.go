@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var hincrbyfloatRow = command.Row{
+var hincrbyfloatSpec = command.Spec{
 	Name:       "hincrbyfloat",
 	Number:     105,
 	Group:      command.GroupHash,

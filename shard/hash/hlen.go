@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hlenRow = command.Row{
+var hlenSpec = command.Spec{
 	Name:       "hlen",
 	Number:     107,
 	Group:      command.GroupHash,

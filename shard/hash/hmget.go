@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hmgetRow = command.Row{
+var hmgetSpec = command.Spec{
 	Name:       "hmget",
 	Number:     108,
 	Group:      command.GroupHash,

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/sample"
 )
 
-var hrandfieldRow = command.Row{
+var hrandfieldSpec = command.Spec{
 	Name:       "hrandfield",
 	Number:     110,
 	Group:      command.GroupHash,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/scan"
 )
 
-var hscanRow = command.Row{
+var hscanSpec = command.Spec{
 	Name:       "hscan",
 	Number:     111,
 	Group:      command.GroupHash,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var hsetRow = command.Row{
+var hsetSpec = command.Spec{
 	Name:       "hset",
 	Number:     112,
 	Group:      command.GroupHash,
@@ -30,7 +30,7 @@ var hsetRow = command.Row{
 	},
 }
 
-var hmsetRow = command.Row{
+var hmsetSpec = command.Spec{
 	Name:       "hmset",
 	Number:     109,
 	Group:      command.GroupHash,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hsetnxRow = command.Row{
+var hsetnxSpec = command.Spec{
 	Name:       "hsetnx",
 	Number:     113,
 	Group:      command.GroupHash,

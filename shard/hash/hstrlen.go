@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var hstrlenRow = command.Row{
+var hstrlenSpec = command.Spec{
 	Name:       "hstrlen",
 	Number:     114,
 	Group:      command.GroupHash,

@@ -10,11 +10,11 @@ import (
 
 // Commands are the commands of this package.
 var Commands = []engine.Command{
-	{Row: &pfaddRow, Run: pfadd},
-	{Row: &pfdebugRow, Run: pfdebug},
+	{Spec: &pfaddSpec, Run: pfadd},
+	{Spec: &pfdebugSpec, Run: pfdebug},
 
-	{Row: &countStepRow, Run: count},
-	{Row: &mergeStepRow, Run: merge},
+	{Spec: &countStepSpec, Run: count},
+	{Spec: &mergeStepSpec, Run: merge},
 }
 
 // Errors of strings that are no sketches, or damaged ones.

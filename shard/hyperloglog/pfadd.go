@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var pfaddRow = command.Row{
+var pfaddSpec = command.Spec{
 	Name:       "pfadd",
 	Number:     360,
 	Group:      command.GroupHyperLogLog,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var pfdebugRow = command.Row{
+var pfdebugSpec = command.Spec{
 	Name:       "pfdebug",
 	Number:     362,
 	Group:      command.GroupHyperLogLog,

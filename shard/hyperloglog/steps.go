@@ -7,7 +7,7 @@ import (
 )
 
 // ~pfcount is PFCOUNT of one key. It writes, as the sketch keeps its count.
-var countStepRow = command.Row{
+var countStepSpec = command.Spec{
 	Name: "~pfcount", Number: 364, Group: command.GroupHyperLogLog, Arity: 2,
 	Flags: command.Write | command.Internal,
 	Keys:  command.Key1(command.RW | command.Access),
@@ -38,7 +38,7 @@ func count(c *engine.Ctx) {
 }
 
 // ~pfmerge adds a sketch, argument 2, to the key's. Both are valid.
-var mergeStepRow = command.Row{
+var mergeStepSpec = command.Spec{
 	Name: "~pfmerge", Number: 365, Group: command.GroupHyperLogLog, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.RW | command.Access | command.Insert),

@@ -30,13 +30,13 @@ const (
 	Extend = "~lextend"
 )
 
-var storeRow = command.Row{
+var storeSpec = command.Spec{
 	Name: Store, Number: 291, Group: command.GroupList, Arity: 4, Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),
 	Route: command.RouteSingle,
 }
 
-var extendRow = command.Row{
+var extendSpec = command.Spec{
 	Name: Extend, Number: 288, Group: command.GroupList, Arity: 3, Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.RW | command.Insert),
 	Route: command.RouteSingle,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var lindexRow = command.Row{
+var lindexSpec = command.Spec{
 	Name:       "lindex",
 	Number:     122,
 	Group:      command.GroupList,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var linsertRow = command.Row{
+var linsertSpec = command.Spec{
 	Name:       "linsert",
 	Number:     123,
 	Group:      command.GroupList,

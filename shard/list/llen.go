@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var llenRow = command.Row{
+var llenSpec = command.Spec{
 	Name:       "llen",
 	Number:     124,
 	Group:      command.GroupList,

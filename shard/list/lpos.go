@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lposRow = command.Row{
+var lposSpec = command.Spec{
 	Name:       "lpos",
 	Number:     128,
 	Group:      command.GroupList,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var lrangeRow = command.Row{
+var lrangeSpec = command.Spec{
 	Name:       "lrange",
 	Number:     131,
 	Group:      command.GroupList,

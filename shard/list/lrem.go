@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var lremRow = command.Row{
+var lremSpec = command.Spec{
 	Name:       "lrem",
 	Number:     132,
 	Group:      command.GroupList,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lsetRow = command.Row{
+var lsetSpec = command.Spec{
 	Name:       "lset",
 	Number:     133,
 	Group:      command.GroupList,

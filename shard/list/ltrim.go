@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var ltrimRow = command.Row{
+var ltrimSpec = command.Spec{
 	Name:       "ltrim",
 	Number:     134,
 	Group:      command.GroupList,

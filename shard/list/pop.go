@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var lpopRow = command.Row{
+var lpopSpec = command.Spec{
 	Name:       "lpop",
 	Number:     127,
 	Group:      command.GroupList,
@@ -28,7 +28,7 @@ var lpopRow = command.Row{
 	},
 }
 
-var rpopRow = command.Row{
+var rpopSpec = command.Spec{
 	Name:       "rpop",
 	Number:     173,
 	Group:      command.GroupList,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var lpushRow = command.Row{
+var lpushSpec = command.Spec{
 	Name:       "lpush",
 	Number:     129,
 	Group:      command.GroupList,
@@ -26,7 +26,7 @@ var lpushRow = command.Row{
 	},
 }
 
-var rpushRow = command.Row{
+var rpushSpec = command.Spec{
 	Name:       "rpush",
 	Number:     175,
 	Group:      command.GroupList,
@@ -47,7 +47,7 @@ var rpushRow = command.Row{
 	},
 }
 
-var lpushxRow = command.Row{
+var lpushxSpec = command.Spec{
 	Name:       "lpushx",
 	Number:     130,
 	Group:      command.GroupList,
@@ -68,7 +68,7 @@ var lpushxRow = command.Row{
 	},
 }
 
-var rpushxRow = command.Row{
+var rpushxSpec = command.Spec{
 	Name:       "rpushx",
 	Number:     176,
 	Group:      command.GroupList,

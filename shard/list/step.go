@@ -12,7 +12,7 @@ import (
 // popFirstRow: ~lpopfirst key LEFT|RIGHT [count]. The answer is [key, element] or,
 // with a count, [key, [element, ...]]; nothing if there is no list. It is also
 // what serves a blocked client.
-var popFirstRow = command.Row{
+var popFirstSpec = command.Spec{
 	Name:   "~lpopfirst",
 	Number: 289,
 	Group:  command.GroupList,
@@ -39,7 +39,7 @@ func popFirst(c *engine.Ctx) {
 
 // rotateRow: ~lrotate key LEFT|RIGHT LEFT|RIGHT. It is LMOVE with both keys the
 // same; there is no answer if there is no list.
-var rotateRow = command.Row{
+var rotateSpec = command.Spec{
 	Name:   "~lrotate",
 	Number: 290,
 	Group:  command.GroupList,

@@ -22,7 +22,7 @@ const (
 	Extend = "~sextend"
 )
 
-var interRow = command.Row{
+var interSpec = command.Spec{
 	Name:   Inter,
 	Number: 301,
 	Arity:  3,
@@ -31,7 +31,7 @@ var interRow = command.Row{
 	Route:  command.RouteSingle,
 }
 
-var fewRow = command.Row{
+var smallMembersSpec = command.Spec{
 	Name:   Few,
 	Number: 412,
 	Arity:  3,
@@ -40,7 +40,7 @@ var fewRow = command.Row{
 	Route:  command.RouteSingle,
 }
 
-var diffRow = command.Row{
+var diffSpec = command.Spec{
 	Name:   Diff,
 	Number: 298,
 	Arity:  3,
@@ -49,7 +49,7 @@ var diffRow = command.Row{
 	Route:  command.RouteSingle,
 }
 
-var storeRow = command.Row{
+var storeSpec = command.Spec{
 	Name:   Store,
 	Number: 304,
 	Arity:  4,
@@ -58,7 +58,7 @@ var storeRow = command.Row{
 	Route:  command.RouteSingle,
 }
 
-var extendRow = command.Row{
+var extendSpec = command.Spec{
 	Name:   Extend,
 	Number: 460,
 	Arity:  3,

@@ -7,20 +7,20 @@ import (
 
 // Commands are the commands of this package.
 var Commands = []engine.Command{
-	{Row: &diffRow, Run: diff},
-	{Row: &extendRow, Run: extend},
-	{Row: &fewRow, Run: few},
-	{Row: &interRow, Run: inter},
-	{Row: &saddRow, Run: sadd},
-	{Row: &scardRow, Run: scard},
-	{Row: &sismemberRow, Run: sismember},
-	{Row: &smembersRow, Run: smembers},
-	{Row: &smismemberRow, Run: smismember},
-	{Row: &spopRow, Run: spop},
-	{Row: &srandmemberRow, Run: srandmember},
-	{Row: &sremRow, Run: srem},
-	{Row: &sscanRow, Run: sscan},
-	{Row: &storeRow, Run: store},
+	{Spec: &diffSpec, Run: diff},
+	{Spec: &extendSpec, Run: extend},
+	{Spec: &smallMembersSpec, Run: few},
+	{Spec: &interSpec, Run: inter},
+	{Spec: &saddSpec, Run: sadd},
+	{Spec: &scardSpec, Run: scard},
+	{Spec: &sismemberSpec, Run: sismember},
+	{Spec: &smembersSpec, Run: smembers},
+	{Spec: &smismemberSpec, Run: smismember},
+	{Spec: &spopSpec, Run: spop},
+	{Spec: &srandmemberSpec, Run: srandmember},
+	{Spec: &sremSpec, Run: srem},
+	{Spec: &sscanSpec, Run: sscan},
+	{Spec: &storeSpec, Run: store},
 }
 
 // find returns the key's set. If the key holds another type it writes the error.

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var saddRow = command.Row{
+var saddSpec = command.Spec{
 	Name:       "sadd",
 	Number:     177,
 	Group:      command.GroupSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var scardRow = command.Row{
+var scardSpec = command.Spec{
 	Name:       "scard",
 	Number:     179,
 	Group:      command.GroupSet,

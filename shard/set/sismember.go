@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var sismemberRow = command.Row{
+var sismemberSpec = command.Spec{
 	Name:       "sismember",
 	Number:     199,
 	Group:      command.GroupSet,
@@ -23,7 +23,7 @@ var sismemberRow = command.Row{
 	},
 }
 
-var smismemberRow = command.Row{
+var smismemberSpec = command.Spec{
 	Name:       "smismember",
 	Number:     201,
 	Group:      command.GroupSet,

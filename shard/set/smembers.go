@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var smembersRow = command.Row{
+var smembersSpec = command.Spec{
 	Name:       "smembers",
 	Number:     200,
 	Group:      command.GroupSet,

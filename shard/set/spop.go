@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/sample"
 )
 
-var spopRow = command.Row{
+var spopSpec = command.Spec{
 	Name:       "spop",
 	Number:     205,
 	Group:      command.GroupSet,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/sample"
 )
 
-var srandmemberRow = command.Row{
+var srandmemberSpec = command.Spec{
 	Name:       "srandmember",
 	Number:     207,
 	Group:      command.GroupSet,

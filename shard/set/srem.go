@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var sremRow = command.Row{
+var sremSpec = command.Spec{
 	Name:       "srem",
 	Number:     208,
 	Group:      command.GroupSet,

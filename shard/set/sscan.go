@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/scan"
 )
 
-var sscanRow = command.Row{
+var sscanSpec = command.Spec{
 	Name:       "sscan",
 	Number:     209,
 	Group:      command.GroupSet,

@@ -24,7 +24,7 @@ import (
 // Without a key there is no answer at all.
 const Elements = "~elements"
 
-var elementsRow = command.Row{
+var elementsSpec = command.Spec{
 	Name: Elements, Number: 273, Group: command.GroupGeneric, Arity: 7, Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,
@@ -35,7 +35,7 @@ var elementsRow = command.Row{
 const partBytes = 4 << 20
 
 // Commands are the commands of this package.
-var Commands = []engine.Command{{Row: &elementsRow, Run: elements}}
+var Commands = []engine.Command{{Spec: &elementsSpec, Run: elements}}
 
 // Part is what an answer to ~elements begins with; behind it are the elements, as bulk
 // strings.

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var appendRow = command.Row{
+var appendSpec = command.Spec{
 	Name:       "append",
 	Number:     1,
 	Group:      command.GroupString,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var decrRow = command.Row{
+var decrSpec = command.Spec{
 	Name:       "decr",
 	Number:     73,
 	Group:      command.GroupString,
@@ -25,7 +25,7 @@ var decrRow = command.Row{
 	},
 }
 
-var decrbyRow = command.Row{
+var decrbySpec = command.Spec{
 	Name:       "decrby",
 	Number:     74,
 	Group:      command.GroupString,

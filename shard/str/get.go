@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var getRow = command.Row{
+var getSpec = command.Spec{
 	Name:       "get",
 	Number:     93,
 	Group:      command.GroupString,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var getdelRow = command.Row{
+var getdelSpec = command.Spec{
 	Name:       "getdel",
 	Number:     95,
 	Group:      command.GroupString,

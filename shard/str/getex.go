@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var getexRow = command.Row{
+var getexSpec = command.Spec{
 	Name:       "getex",
 	Number:     96,
 	Group:      command.GroupString,

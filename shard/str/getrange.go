@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var getrangeRow = command.Row{
+var getrangeSpec = command.Spec{
 	Name:       "getrange",
 	Number:     97,
 	Group:      command.GroupString,
@@ -24,7 +24,7 @@ var getrangeRow = command.Row{
 	},
 }
 
-var substrRow = command.Row{
+var substrSpec = command.Spec{
 	Name:       "substr",
 	Number:     213,
 	Group:      command.GroupString,

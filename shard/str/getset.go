@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var getsetRow = command.Row{
+var getsetSpec = command.Spec{
 	Name:       "getset",
 	Number:     98,
 	Group:      command.GroupString,

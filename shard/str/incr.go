@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var incrRow = command.Row{
+var incrSpec = command.Spec{
 	Name:       "incr",
 	Number:     116,
 	Group:      command.GroupString,
@@ -25,7 +25,7 @@ var incrRow = command.Row{
 	},
 }
 
-var incrbyRow = command.Row{
+var incrbySpec = command.Spec{
 	Name:       "incrby",
 	Number:     117,
 	Group:      command.GroupString,

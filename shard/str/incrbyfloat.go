@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var incrbyfloatRow = command.Row{
+var incrbyfloatSpec = command.Spec{
 	Name:       "incrbyfloat",
 	Number:     118,
 	Group:      command.GroupString,

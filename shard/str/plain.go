@@ -11,7 +11,7 @@ import (
 // of the command's own arguments the step is given, so that no list of arguments
 // is built.
 
-var plainGetRow = command.Row{
+var plainGetSpec = command.Spec{
 	Name: "~get", Number: 279, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Fast | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
@@ -27,7 +27,7 @@ func plainGet(c *engine.Ctx) {
 	writeString(c, r)
 }
 
-var plainSetRow = command.Row{
+var plainSetSpec = command.Spec{
 	Name: "~set", Number: 299, Group: command.GroupString, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Fast | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),
@@ -41,7 +41,7 @@ func plainSet(c *engine.Ctx) {
 }
 
 // ~text replies with the string, null if there is none, WRONGTYPE for others.
-var textRow = command.Row{
+var textSpec = command.Spec{
 	Name: "~text", Number: 306, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
@@ -62,7 +62,7 @@ func text(c *engine.Ctx) {
 }
 
 // ~settext is ~set that never makes an integer of its value, as BITOP stores.
-var setTextRow = command.Row{
+var setTextSpec = command.Spec{
 	Name: "~settext", Number: 300, Group: command.GroupString, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var setRow = command.Row{
+var setSpec = command.Spec{
 	Name:       "set",
 	Number:     190,
 	Group:      command.GroupString,

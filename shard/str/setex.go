@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var setexRow = command.Row{
+var setexSpec = command.Spec{
 	Name:       "setex",
 	Number:     192,
 	Group:      command.GroupString,
@@ -24,7 +24,7 @@ var setexRow = command.Row{
 	},
 }
 
-var psetexRow = command.Row{
+var psetexSpec = command.Spec{
 	Name:       "psetex",
 	Number:     154,
 	Group:      command.GroupString,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var setnxRow = command.Row{
+var setnxSpec = command.Spec{
 	Name:       "setnx",
 	Number:     193,
 	Group:      command.GroupString,

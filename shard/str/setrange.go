@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var setrangeRow = command.Row{
+var setrangeSpec = command.Spec{
 	Name:       "setrange",
 	Number:     194,
 	Group:      command.GroupString,

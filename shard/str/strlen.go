@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var strlenRow = command.Row{
+var strlenSpec = command.Spec{
 	Name:       "strlen",
 	Number:     211,
 	Group:      command.GroupString,

@@ -14,7 +14,7 @@ import (
 
 // checkRow: ~xcheck key [group] answers with the last ID of the stream, 0-0 if there is none, or with an error
 // if the key holds another type or the group is missing.
-var checkRow = command.Row{
+var checkSpec = command.Spec{
 	Name: "~xcheck", Number: 356, Group: command.GroupStream, Arity: -2,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
@@ -40,7 +40,7 @@ func errNoGroupRead(key, group []byte) reply.Error {
 
 // readRow: ~xread key id count answers with the entries behind an ID, at most count, 0: all. There is no answer
 // if there are none.
-var readRow = command.Row{
+var readSpec = command.Spec{
 	Name: "~xread", Number: 357, Group: command.GroupStream, Arity: 4,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
@@ -70,7 +70,7 @@ func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (some bool) {
 
 // readGroupRow: ~xreadgroup key id count group consumer [NOACK] is ~xread for a consumer. With ">" as the ID it
 // answers with entries that the group has not read, else with those that the consumer has pending.
-var readGroupRow = command.Row{
+var readGroupSpec = command.Spec{
 	Name: "~xreadgroup", Number: 358, Group: command.GroupStream, Arity: -6,
 	Flags: command.Write | command.Internal | command.Varies,
 	Keys:  command.Key1(command.RW | command.Access),
@@ -171,7 +171,7 @@ const (
 
 // serveRow: ~xserve is ~xread or ~xreadgroup, by its arguments, for a blocked client: what it answers is the whole
 // reply.
-var serveRow = command.Row{
+var serveSpec = command.Spec{
 	Name: "~xserve", Number: 359, Group: command.GroupStream, Arity: -4,
 	Flags: command.Write | command.Internal | command.Varies,
 	Keys:  command.Key1(command.RW | command.Access),
@@ -203,7 +203,7 @@ func serve(c *engine.Ctx) {
 }
 
 // newsRow: ~xnews, with the arguments of ~xserve, answers if that would.
-var newsRow = command.Row{
+var probeSpec = command.Spec{
 	Name: "~xnews", Number: 380, Group: command.GroupStream, Arity: -4,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var xackRow = command.Row{
+var xackSpec = command.Spec{
 	Name:       "xack",
 	Number:     331,
 	Group:      command.GroupStream,

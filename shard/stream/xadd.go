@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xaddRow = command.Row{
+var xaddSpec = command.Spec{
 	Name:       "xadd",
 	Number:     332,
 	Group:      command.GroupStream,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xautoclaimRow = command.Row{
+var xautoclaimSpec = command.Spec{
 	Name:       "xautoclaim",
 	Number:     333,
 	Group:      command.GroupStream,

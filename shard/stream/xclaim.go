@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xclaimRow = command.Row{
+var xclaimSpec = command.Spec{
 	Name:       "xclaim",
 	Number:     334,
 	Group:      command.GroupStream,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var xdelRow = command.Row{
+var xdelSpec = command.Spec{
 	Name:       "xdel",
 	Number:     335,
 	Group:      command.GroupStream,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xgroupRow = command.Row{
+var xgroupSpec = command.Spec{
 	Name:       "xgroup",
 	Number:     336,
 	Group:      command.GroupStream,
@@ -15,17 +15,17 @@ var xgroupRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&xgroupCreateRow,
-		&xgroupCreateconsumerRow,
-		&xgroupDelconsumerRow,
-		&xgroupDestroyRow,
-		&XgroupHelpRow,
-		&xgroupSetidRow,
+	Subs: []*command.Spec{
+		&xgroupCreateSpec,
+		&xgroupCreateconsumerSpec,
+		&xgroupDelconsumerSpec,
+		&xgroupDestroySpec,
+		&XgroupHelpSpec,
+		&xgroupSetidSpec,
 	},
 }
 
-var xgroupCreateRow = command.Row{
+var xgroupCreateSpec = command.Spec{
 	Name:       "create",
 	Number:     337,
 	Group:      command.GroupStream,
@@ -54,7 +54,7 @@ var xgroupCreateRow = command.Row{
 	},
 }
 
-var xgroupSetidRow = command.Row{
+var xgroupSetidSpec = command.Spec{
 	Name:       "setid",
 	Number:     342,
 	Group:      command.GroupStream,
@@ -82,7 +82,7 @@ var xgroupSetidRow = command.Row{
 	},
 }
 
-var xgroupDestroyRow = command.Row{
+var xgroupDestroySpec = command.Spec{
 	Name:       "destroy",
 	Number:     340,
 	Group:      command.GroupStream,
@@ -102,7 +102,7 @@ var xgroupDestroyRow = command.Row{
 	},
 }
 
-var xgroupCreateconsumerRow = command.Row{
+var xgroupCreateconsumerSpec = command.Spec{
 	Name:       "createconsumer",
 	Number:     338,
 	Group:      command.GroupStream,
@@ -123,7 +123,7 @@ var xgroupCreateconsumerRow = command.Row{
 	},
 }
 
-var xgroupDelconsumerRow = command.Row{
+var xgroupDelconsumerSpec = command.Spec{
 	Name:       "delconsumer",
 	Number:     339,
 	Group:      command.GroupStream,
@@ -145,7 +145,7 @@ var xgroupDelconsumerRow = command.Row{
 }
 
 // XgroupHelpRow is XGROUP HELP's. It has no key, so its handler is a program of the coordinator.
-var XgroupHelpRow = command.Row{
+var XgroupHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     341,
 	Group:      command.GroupStream,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xinfoRow = command.Row{
+var xinfoSpec = command.Spec{
 	Name:       "xinfo",
 	Number:     343,
 	Group:      command.GroupStream,
@@ -15,15 +15,15 @@ var xinfoRow = command.Row{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs: []*command.Row{
-		&xinfoConsumersRow,
-		&xinfoGroupsRow,
-		&XinfoHelpRow,
-		&xinfoStreamRow,
+	Subs: []*command.Spec{
+		&xinfoConsumersSpec,
+		&xinfoGroupsSpec,
+		&XinfoHelpSpec,
+		&xinfoStreamSpec,
 	},
 }
 
-var xinfoConsumersRow = command.Row{
+var xinfoConsumersSpec = command.Spec{
 	Name:       "consumers",
 	Number:     344,
 	Group:      command.GroupStream,
@@ -44,7 +44,7 @@ var xinfoConsumersRow = command.Row{
 	},
 }
 
-var xinfoGroupsRow = command.Row{
+var xinfoGroupsSpec = command.Spec{
 	Name:       "groups",
 	Number:     345,
 	Group:      command.GroupStream,
@@ -67,7 +67,7 @@ var xinfoGroupsRow = command.Row{
 }
 
 // XinfoHelpRow is XINFO HELP's. It has no key, so its handler is a program of the coordinator.
-var XinfoHelpRow = command.Row{
+var XinfoHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     346,
 	Group:      command.GroupStream,

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xinfoStreamRow = command.Row{
+var xinfoStreamSpec = command.Spec{
 	Name:       "stream",
 	Number:     347,
 	Group:      command.GroupStream,

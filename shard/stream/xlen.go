@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var xlenRow = command.Row{
+var xlenSpec = command.Spec{
 	Name:       "xlen",
 	Number:     348,
 	Group:      command.GroupStream,

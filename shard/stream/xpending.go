@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xpendingRow = command.Row{
+var xpendingSpec = command.Spec{
 	Name:       "xpending",
 	Number:     349,
 	Group:      command.GroupStream,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xrangeRow = command.Row{
+var xrangeSpec = command.Spec{
 	Name:       "xrange",
 	Number:     350,
 	Group:      command.GroupStream,

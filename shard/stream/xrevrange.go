@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var xrevrangeRow = command.Row{
+var xrevrangeSpec = command.Spec{
 	Name:       "xrevrange",
 	Number:     353,
 	Group:      command.GroupStream,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xsetidRow = command.Row{
+var xsetidSpec = command.Spec{
 	Name:       "xsetid",
 	Number:     354,
 	Group:      command.GroupStream,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var xtrimRow = command.Row{
+var xtrimSpec = command.Spec{
 	Name:       "xtrim",
 	Number:     355,
 	Group:      command.GroupStream,

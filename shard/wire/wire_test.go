@@ -23,7 +23,7 @@ const shards = 16
 
 func newTable(t testing.TB) *command.Table {
 	t.Helper()
-	table, err := command.NewTable(enginetest.Rows(shard.Commands()))
+	table, err := command.NewTable(enginetest.Specs(shard.Commands()))
 	if err != nil {
 		t.Fatal(err)
 	}

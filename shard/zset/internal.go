@@ -21,23 +21,23 @@ func AppendScore(dst []byte, score float64) []byte {
 // ScoreOf reads what AppendScore wrote.
 func ScoreOf(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }
 
-func internalRow(number uint16, name string, arity int, flags command.Flag, access command.KeyAccess) command.Row {
-	return command.Row{
+func internalSpec(number uint16, name string, arity int, flags command.Flag, access command.KeyAccess) command.Spec {
+	return command.Spec{
 		Name: name, Number: number, Group: command.GroupSortedSet, Arity: arity, Flags: flags | command.Internal,
 		Keys: command.Key1(access), Route: command.RouteSingle,
 	}
 }
 
 var (
-	entriesRow = internalRow(313, "~zentries", 2, command.ReadOnly, command.RO|command.Access)
-	fewRow     = internalRow(413, "~zfew", 3, command.ReadOnly, command.RO|command.Access)
-	scoresRow  = internalRow(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
-	storeRow   = internalRow(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
-	partRow    = internalRow(461, Part, 4, command.ReadOnly, command.RO|command.Access)
-	chosenRow  = internalRow(462, Chosen, -5, command.ReadOnly, command.RO|command.Access)
-	extendRow  = internalRow(463, Extend, -2, command.Write|command.DenyOOM, command.RW|command.Insert)
-	popRow     = internalRow(315, "~zpop", 3, command.Write, command.RW|command.Access|command.Delete)
-	popManyRow = internalRow(314, "~zmpop", 4, command.Write, command.RW|command.Access|command.Delete)
+	entriesSpec      = internalSpec(313, "~zentries", 2, command.ReadOnly, command.RO|command.Access)
+	smallEntriesSpec = internalSpec(413, "~zfew", 3, command.ReadOnly, command.RO|command.Access)
+	scoresSpec       = internalSpec(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
+	storeSpec        = internalSpec(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
+	chunkSpec        = internalSpec(461, Part, 4, command.ReadOnly, command.RO|command.Access)
+	selectSmallSpec  = internalSpec(462, Chosen, -5, command.ReadOnly, command.RO|command.Access)
+	extendSpec       = internalSpec(463, Extend, -2, command.Write|command.DenyOOM, command.RW|command.Insert)
+	popSpec          = internalSpec(315, "~zpop", 3, command.Write, command.RW|command.Access|command.Delete)
+	popManySpec      = internalSpec(314, "~zmpop", 4, command.Write, command.RW|command.Access|command.Delete)
 )
 
 // Names of the steps that handle a large sorted set in slices.

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-var zaddRow = command.Row{
+var zaddSpec = command.Spec{
 	Name:       "zadd",
 	Number:     234,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zcardRow = command.Row{
+var zcardSpec = command.Spec{
 	Name:       "zcard",
 	Number:     235,
 	Group:      command.GroupSortedSet,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var zcountRow = command.Row{
+var zcountSpec = command.Spec{
 	Name:       "zcount",
 	Number:     236,
 	Group:      command.GroupSortedSet,

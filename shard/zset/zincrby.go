@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zincrbyRow = command.Row{
+var zincrbySpec = command.Spec{
 	Name:       "zincrby",
 	Number:     239,
 	Group:      command.GroupSortedSet,

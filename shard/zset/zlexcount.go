@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var zlexcountRow = command.Row{
+var zlexcountSpec = command.Spec{
 	Name:       "zlexcount",
 	Number:     243,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zmscoreRow = command.Row{
+var zmscoreSpec = command.Spec{
 	Name:       "zmscore",
 	Number:     245,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zpopmaxRow = command.Row{
+var zpopmaxSpec = command.Spec{
 	Name:       "zpopmax",
 	Number:     246,
 	Group:      command.GroupSortedSet,

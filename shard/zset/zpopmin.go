@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var zpopminRow = command.Row{
+var zpopminSpec = command.Spec{
 	Name:       "zpopmin",
 	Number:     247,
 	Group:      command.GroupSortedSet,

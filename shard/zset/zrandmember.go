@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/sample"
 )
 
-var zrandmemberRow = command.Row{
+var zrandmemberSpec = command.Spec{
 	Name:       "zrandmember",
 	Number:     248,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrangeRow = command.Row{
+var zrangeSpec = command.Spec{
 	Name:       "zrange",
 	Number:     249,
 	Group:      command.GroupSortedSet,

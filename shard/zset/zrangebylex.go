@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrangebylexRow = command.Row{
+var zrangebylexSpec = command.Spec{
 	Name:       "zrangebylex",
 	Number:     250,
 	Group:      command.GroupSortedSet,

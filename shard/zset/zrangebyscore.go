@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrangebyscoreRow = command.Row{
+var zrangebyscoreSpec = command.Spec{
 	Name:       "zrangebyscore",
 	Number:     251,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrankRow = command.Row{
+var zrankSpec = command.Spec{
 	Name:       "zrank",
 	Number:     253,
 	Group:      command.GroupSortedSet,

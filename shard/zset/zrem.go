@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zremRow = command.Row{
+var zremSpec = command.Spec{
 	Name:       "zrem",
 	Number:     254,
 	Group:      command.GroupSortedSet,

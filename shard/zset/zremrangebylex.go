@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var zremrangebylexRow = command.Row{
+var zremrangebylexSpec = command.Spec{
 	Name:       "zremrangebylex",
 	Number:     255,
 	Group:      command.GroupSortedSet,

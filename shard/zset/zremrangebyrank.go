@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zremrangebyrankRow = command.Row{
+var zremrangebyrankSpec = command.Spec{
 	Name:       "zremrangebyrank",
 	Number:     256,
 	Group:      command.GroupSortedSet,

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var zremrangebyscoreRow = command.Row{
+var zremrangebyscoreSpec = command.Spec{
 	Name:       "zremrangebyscore",
 	Number:     257,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrevrangeRow = command.Row{
+var zrevrangeSpec = command.Spec{
 	Name:       "zrevrange",
 	Number:     258,
 	Group:      command.GroupSortedSet,

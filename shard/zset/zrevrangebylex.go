@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrevrangebylexRow = command.Row{
+var zrevrangebylexSpec = command.Spec{
 	Name:       "zrevrangebylex",
 	Number:     259,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrevrangebyscoreRow = command.Row{
+var zrevrangebyscoreSpec = command.Spec{
 	Name:       "zrevrangebyscore",
 	Number:     260,
 	Group:      command.GroupSortedSet,

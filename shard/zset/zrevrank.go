@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zrevrankRow = command.Row{
+var zrevrankSpec = command.Spec{
 	Name:       "zrevrank",
 	Number:     261,
 	Group:      command.GroupSortedSet,

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/scan"
 )
 
-var zscanRow = command.Row{
+var zscanSpec = command.Spec{
 	Name:       "zscan",
 	Number:     262,
 	Group:      command.GroupSortedSet,

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var zscoreRow = command.Row{
+var zscoreSpec = command.Spec{
 	Name:       "zscore",
 	Number:     263,
 	Group:      command.GroupSortedSet,

@@ -143,14 +143,14 @@ func TestWrongType(t *testing.T) {
 	h.Engine.KS.Key(&k, 0, []byte("text"))
 	copy(h.Engine.KS.PutString(&k, 0, keyspace.Raw, 1, 0), "x")
 	for _, c := range zset.Commands {
-		if c.Row.Name[0] == '~' {
+		if c.Spec.Name[0] == '~' {
 			continue
 		}
 		low, high := "1", "2"
-		if strings.Contains(c.Row.Name, "lex") {
+		if strings.Contains(c.Spec.Name, "lex") {
 			low, high = "-", "+"
 		}
-		words := []string{c.Row.Name, "text", low, high}[:max(c.Row.Arity, -c.Row.Arity)]
+		words := []string{c.Spec.Name, "text", low, high}[:max(c.Spec.Arity, -c.Spec.Arity)]
 		if got := h.DoArgs(words...); !strings.HasPrefix(got, "-WRONGTYPE") {
 			t.Errorf("%q: %s", words, got)
 		}

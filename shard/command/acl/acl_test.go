@@ -10,9 +10,9 @@ import (
 // What rules mean is compared with a redis-server in bench/conformance. These tests are of the stored form.
 
 func tableOf(t testing.TB, names ...string) *command.Table {
-	var rows []*command.Row
+	var rows []*command.Spec
 	for _, name := range names {
-		rows = append(rows, &command.Row{
+		rows = append(rows, &command.Spec{
 			Name: name, Group: command.GroupString, Since: "1.0.0", Summary: name, Complexity: "O(1)", Arity: 2,
 			ACL: command.CatString, Route: command.RouteSingle, Keys: command.Key1(command.RO | command.Access),
 		})

@@ -19,7 +19,7 @@ func TestLiveGetKeys(t *testing.T) {
 		t.Skip("no redis-server installed; the transcript stands in for it")
 	}
 	s := startServer(t)
-	table, err := command.NewTable(Rows(t))
+	table, err := command.NewTable(Specs(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func quoteWords(words []string) string {
 // TestRoundTrip holds that a table of the recorded commands answers as recorded:
 // the writers, the implied categories and the legacy ranges are Redis's.
 func TestRoundTrip(t *testing.T) {
-	table, err := command.NewTable(Rows(t))
+	table, err := command.NewTable(Specs(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,10 +61,10 @@ func TestRoundTrip(t *testing.T) {
 
 // TestImpliedCategories takes the implied categories away and expects them back.
 func TestImpliedCategories(t *testing.T) {
-	rows := Rows(t)
+	specs := Specs(t)
 	taken := 0
-	for _, row := range rows {
-		for _, r := range append([]*command.Row{row}, row.Subs...) {
+	for _, spec := range specs {
+		for _, r := range append([]*command.Spec{spec}, spec.Subs...) {
 			before := r.ACL
 			r.ACL &^= command.CatRead | command.CatWrite | command.CatFast | command.CatSlow | command.CatBlocking
 			if r.Flags&command.Admin != 0 {
@@ -81,7 +81,7 @@ func TestImpliedCategories(t *testing.T) {
 	if taken != 366 {
 		t.Fatalf("took categories from %d rows; each of 366 is fast or slow", taken)
 	}
-	table, err := command.NewTable(rows)
+	table, err := command.NewTable(specs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,10 +102,10 @@ func (c *complaints) Errorf(format string, args ...any) {
 func TestCompareRecordedFindsDifferences(t *testing.T) {
 	get := rowNamed(t, "get")
 	get.Arity = 3
-	own := &command.Row{Name: "perform", Arity: 1}
+	own := &command.Spec{Name: "perform", Arity: 1}
 	object := rowNamed(t, "object")
 	object.Subs = object.Subs[:1] // a part of a container is no difference
-	table, err := command.NewTable([]*command.Row{get, own, object})
+	table, err := command.NewTable([]*command.Spec{get, own, object})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,11 +126,11 @@ func TestCompareRecordedFindsDifferences(t *testing.T) {
 	}
 }
 
-func rowNamed(t *testing.T, name string) *command.Row {
+func rowNamed(t *testing.T, name string) *command.Spec {
 	t.Helper()
-	for _, row := range Rows(t) {
-		if row.Name == name {
-			return row
+	for _, spec := range Specs(t) {
+		if spec.Name == name {
+			return spec
 		}
 	}
 	t.Fatalf("no row %q", name)

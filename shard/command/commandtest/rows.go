@@ -13,26 +13,26 @@ import (
 // recordings: for tests that need a whole table, before or without the rows of
 // Troupe's own. What the recordings do not show (routes, hidden flags) is not
 // set, and each sentence is "…".
-func Rows(t testing.TB) []*command.Row {
+func Specs(t testing.TB) []*command.Spec {
 	t.Helper()
 	info, docs := recordings(t)
-	rows := map[string]*command.Row{}
+	specs := map[string]*command.Spec{}
 	var names []string
 	for name := range info {
 		names = append(names, name)
 	}
 	slices.Sort(names) // a container before its subcommands
-	var top []*command.Row
+	var top []*command.Spec
 	for _, name := range names {
-		row := rowOf(info[name], docs[name])
-		rows[name] = row
+		spec := specOf(info[name], docs[name])
+		specs[name] = spec
 		container, sub, isSub := strings.Cut(name, "|")
 		if !isSub {
-			top = append(top, row)
+			top = append(top, spec)
 			continue
 		}
-		row.Name = sub
-		rows[container].Subs = append(rows[container].Subs, row)
+		spec.Name = sub
+		specs[container].Subs = append(specs[container].Subs, spec)
 	}
 	return top
 }
@@ -50,8 +50,8 @@ const (
 	infoKeys
 )
 
-func rowOf(info, docs Value) *command.Row {
-	row := &command.Row{
+func specOf(info, docs Value) *command.Spec {
+	row := &command.Spec{
 		Name:       info.Elems[infoName].Text,
 		Arity:      info.Elems[infoArity].int(),
 		Group:      command.Group(docs.text("group")),

@@ -225,8 +225,8 @@ func TestTranscript(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := Rows(t)
-	table, err := command.NewTable(rows)
+	specs := Specs(t)
+	table, err := command.NewTable(specs)
 	if err != nil {
 		t.Fatal(err)
 	}
