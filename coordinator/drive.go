@@ -33,7 +33,7 @@ type driven struct {
 	// Memory.
 	ticketed []uint64
 	own      saga.Call
-	words    words.List
+	args     words.List
 	out      reply.Writer
 }
 
@@ -80,7 +80,7 @@ func (n *Coordinators) instance(call *saga.Call) *instance {
 	if c == nil {
 		c = &instance{}
 	}
-	call.OwnInto(&c.own, &c.words, &c.out)
+	call.OwnInto(&c.own, &c.args, &c.out)
 	c.call = &c.own
 	return c
 }
@@ -99,7 +99,7 @@ func (n *Coordinators) retire(c *instance) {
 		c.dismiss(named)
 		return
 	}
-	if named || c.call != &c.own || c.words.Size() > keptBytes || c.coordinator.Memory() > keptBytes {
+	if named || c.call != &c.own || c.args.Size() > keptBytes || c.coordinator.Memory() > keptBytes {
 		return
 	}
 	c.reset()
@@ -115,9 +115,9 @@ func (c *instance) unref() {
 
 // reset empties an instance and keeps its memory.
 func (c *instance) reset() {
-	c.words.Reset()
+	c.args.Reset()
 	*c = instance{coordinator: c.coordinator, driven: driven{
-		words: c.words, out: reply.Writer{Buf: c.out.Buf[:0]}, own: saga.Call{Queue: c.own.Queue[:0]},
+		args: c.args, out: reply.Writer{Buf: c.out.Buf[:0]}, own: saga.Call{Queue: c.own.Queue[:0]},
 	}}
 }
 

@@ -198,14 +198,14 @@ func (c *instance) repeats(call *saga.Call) bool {
 // fits tells whether a group of this kind has room for the call.
 func (c *instance) fits(k kind, call *saga.Call) bool {
 	switch {
-	case len(c.members) >= c.of.most, c.words.Size() >= maxBatchBytes, c.own.DB != call.DB, c.out.Proto != call.Out.Proto:
+	case len(c.members) >= c.of.most, c.args.Size() >= maxBatchBytes, c.own.DB != call.DB, c.out.Proto != call.Out.Proto:
 		return false
 	case k == changes:
 		return c.keys.admits(call)
 	case k == repeats:
 		return c.repeats(call)
 	case k == scripts:
-		return c.declared < maxScriptKeys && c.words.Size() < maxScriptBytes
+		return c.declared < maxScriptKeys && c.args.Size() < maxScriptBytes
 	}
 	return true
 }
@@ -237,7 +237,7 @@ func (c *instance) join(k kind, m member, call *saga.Call) {
 	} else {
 		c.calls.Calls = append(c.calls.Calls, saga.Call{})
 	}
-	call.OwnInto(&c.calls.Calls[n], &c.words, &c.out) // which is empty, and all have the same protocol
+	call.OwnInto(&c.calls.Calls[n], &c.args, &c.out) // which is empty, and all have the same protocol
 }
 
 func (g *Batcher) instance(of *batchQueue) *instance {
@@ -319,7 +319,7 @@ func (c *instance) dismiss(named bool) {
 			delete(queued, c.hash)
 		}
 	}
-	memory := c.coordinator.Memory() + c.calls.Memory() + c.words.Size()
+	memory := c.coordinator.Memory() + c.calls.Memory() + c.args.Size()
 	if named || len(c.g.spare) >= maxPooledBatches || memory > maxPooledBatchBytes {
 		return
 	}

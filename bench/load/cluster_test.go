@@ -152,8 +152,8 @@ func TestWatchOfACluster(t *testing.T) {
 
 // TestWatchGoesOnThroughErrors and says what they were.
 func TestWatchGoesOnThroughErrors(t *testing.T) {
-	server := standIn(t, func(words []string) string {
-		if words[0] == "GET" {
+	server := standIn(t, func(args []string) string {
+		if args[0] == "GET" {
 			return "$-1\r\n"
 		}
 		return "-LOADING wait\r\n"

@@ -247,9 +247,9 @@ func TestARunLeavesNoKeys(t *testing.T) {
 }
 
 // standIn is an empty server that answers its load as the test says.
-func standIn(t *testing.T, load func(words []string) string) *resptest.Server {
-	return resptest.Start(t, 0, func(words []string) string {
-		switch words[0] {
+func standIn(t *testing.T, load func(args []string) string) *resptest.Server {
+	return resptest.Start(t, 0, func(args []string) string {
+		switch args[0] {
 		case "PING":
 			return "+PONG\r\n"
 		case "INFO":
@@ -261,7 +261,7 @@ func standIn(t *testing.T, load func(words []string) string) *resptest.Server {
 		case "CLUSTER":
 			return "-ERR This instance has cluster support disabled\r\n"
 		}
-		return load(words)
+		return load(args)
 	})
 }
 
@@ -294,8 +294,8 @@ func TestWrongAnswersFailTheRun(t *testing.T) {
 
 func TestInterruptedRunShowsWhatIsFinished(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	server := standIn(t, func(words []string) string {
-		if words[0] == "INCR" {
+	server := standIn(t, func(args []string) string {
+		if args[0] == "INCR" {
 			cancel()
 			return ""
 		}

@@ -18,7 +18,7 @@ const sweepTime = 3 * time.Minute
 
 // trace is a request that has written to the target, or may have.
 type trace struct {
-	words    []string
+	args     []string
 	shape    workload.Shape
 	standard bool // redis-benchmark may have sent it, in words of its own
 }
@@ -29,8 +29,8 @@ func (r *run) leave(w workload.Workload, shape workload.Shape) {
 	if w.Prefill != nil {
 		requests = slices.Concat(requests, w.Prefill.Request)
 	}
-	for _, words := range requests {
-		r.traces = append(r.traces, trace{words, shape, w.Standard != "" && r.cfg.Driver == DriverRedisBenchmark})
+	for _, args := range requests {
+		r.traces = append(r.traces, trace{args, shape, w.Standard != "" && r.cfg.Driver == DriverRedisBenchmark})
 	}
 }
 
@@ -44,7 +44,7 @@ func (r *run) sweep(ctx context.Context) error {
 	defer cancel()
 	keys := map[string]workload.Shape{}
 	for _, t := range r.traces {
-		names, err := r.sides[0].KeysOf(ctx, t.words)
+		names, err := r.sides[0].KeysOf(ctx, t.args)
 		if err != nil {
 			return fmt.Errorf("finding the keys of this run: %w", err)
 		}

@@ -86,13 +86,13 @@ func (p *process) remote(keys [][]byte) bool {
 
 // resumed returns the op that serves a blocked one.
 func (o *op) resumed(p *process) *op {
-	return &op{client: o.client, at: p, words: o.words, again: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs()}
+	return &op{client: o.client, at: p, args: o.args, again: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs()}
 }
 
 // served is a reply that a shard of the same node gives, which has claimed the client.
 func (c *client) served(o *op, out string) {
 	served := o.resumed(o.at)
-	served.words = servedAt(o.words, out)
+	served.args = servedAt(o.args, out)
 	if !strings.HasPrefix(out, "-ERR internal") && !saysUnknown(out) && !saysNothingDone(out) {
 		m := c.w.happened(served)
 		m.sure = true
@@ -106,12 +106,12 @@ func (c *client) served(o *op, out string) {
 
 // servedAt returns the words of a pop from several lists as the shard has served it:
 // at one of them, which need not be the first that is there.
-func servedAt(words []string, out string) []string {
-	if v, rest := reply.Parse([]byte(out)); words[0] == "BLPOP" && v.Len == 2 {
+func servedAt(args []string, out string) []string {
+	if v, rest := reply.Parse([]byte(out)); args[0] == "BLPOP" && v.Len == 2 {
 		key, _ := reply.Parse(rest)
-		return []string{words[0], string(key.Bulk), words[len(words)-1]}
+		return []string{args[0], string(key.Bulk), args[len(args)-1]}
 	}
-	return words
+	return args
 }
 
 // unblock takes the client's waiter out of its queues.

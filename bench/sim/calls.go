@@ -86,7 +86,7 @@ func (c *client) random() *op {
 		n = c.w.rng.IntN(n)
 		for _, k := range kinds {
 			if n -= k.weight; n < 0 {
-				if o := k.make(c); o.words[0][0] == '~' || c.w.o.Setup.has(o.words[0]) {
+				if o := k.make(c); o.args[0][0] == '~' || c.w.o.Setup.has(o.args[0]) {
 					return o
 				}
 				break
@@ -96,17 +96,17 @@ func (c *client) random() *op {
 }
 
 func (c *client) pick(lines ...[]string) *op {
-	return &op{words: lines[c.w.rng.IntN(len(lines))]}
+	return &op{args: lines[c.w.rng.IntN(len(lines))]}
 }
 
 func (c *client) transfer() *op {
 	n := c.number()
-	return &op{words: []string{saga.ExecName}, queue: [][]string{{"DECRBY", c.account(), n}, {"INCRBY", c.account(), n}}}
+	return &op{args: []string{saga.ExecName}, queue: [][]string{{"DECRBY", c.account(), n}, {"INCRBY", c.account(), n}}}
 }
 
 // inDatabases is a transaction in two databases.
 func (c *client) inDatabases() *op {
-	return &op{words: []string{saga.ExecName}, queue: [][]string{
+	return &op{args: []string{saga.ExecName}, queue: [][]string{
 		{"INCR", c.account()}, {"SELECT", "1"}, {"DECR", c.account()}, {"SELECT", "0"}, {"MGET", c.account(), c.text()},
 	}}
 }
@@ -114,7 +114,7 @@ func (c *client) inDatabases() *op {
 // watched is WATCH and, as the next such call, EXEC.
 func (c *client) watched() *op {
 	if c.watch == nil {
-		return &op{words: []string{saga.WatchName, c.account(), c.text()}}
+		return &op{args: []string{saga.WatchName, c.account(), c.text()}}
 	}
 	o := c.transfer()
 	o.watch, c.watch = c.watch, nil
@@ -126,9 +126,9 @@ const widen = `redis.call('INCR', KEYS[1]); return redis.call('DBSIZE')`
 
 func (c *client) script() *op {
 	if c.w.rng.IntN(8) == 0 {
-		return &op{words: []string{"EVAL", widen, "1", c.account()}}
+		return &op{args: []string{"EVAL", widen, "1", c.account()}}
 	}
-	return &op{words: []string{"EVAL", follow, "1", c.pointer(), c.account(), c.number()}}
+	return &op{args: []string{"EVAL", follow, "1", c.pointer(), c.account(), c.number()}}
 }
 
 // Scripts that declare their keys. The first two run in a workspace to their end; the third
@@ -176,9 +176,9 @@ func (c *client) sorted() *op {
 }
 
 func (c *client) readAll() *op {
-	o := &op{words: []string{"MGET"}}
+	o := &op{args: []string{"MGET"}}
 	for i := range accounts {
-		o.words = append(o.words, fmt.Sprint("account", i))
+		o.args = append(o.args, fmt.Sprint("account", i))
 	}
 	return o
 }
@@ -218,7 +218,7 @@ func (c *client) moveElement() *op {
 
 // fill gives an EXEC its queue.
 func (o *op) fill(_ *client, queue ...[]string) *op {
-	if o.words[0] == saga.ExecName {
+	if o.args[0] == saga.ExecName {
 		o.queue = queue
 	}
 	return o
@@ -264,9 +264,9 @@ func (c *client) onBriefs() *op {
 	a, b := c.brief(), c.brief()
 	switch c.w.rng.IntN(6) {
 	case 0:
-		return &op{words: []string{saga.ExecName}, queue: [][]string{{"SET", a, c.tag(), "PX", c.span()}, {"SET", b, c.tag(), "PX", c.span()}}}
+		return &op{args: []string{saga.ExecName}, queue: [][]string{{"SET", a, c.tag(), "PX", c.span()}, {"SET", b, c.tag(), "PX", c.span()}}}
 	case 1:
-		return &op{words: []string{saga.ExecName}, queue: [][]string{{"GET", a}, {"GET", b}, {"GET", c.text()}}[c.w.rng.IntN(4):]}
+		return &op{args: []string{saga.ExecName}, queue: [][]string{{"GET", a}, {"GET", b}, {"GET", c.text()}}[c.w.rng.IntN(4):]}
 	case 2, 3:
 		return c.pick([]string{"MGET", brief(0), brief(1), brief(2)}, []string{"EXISTS", a, b}, []string{"TOUCH", a, b, c.text()})
 	}

@@ -13,7 +13,7 @@ import (
 type op struct {
 	client *client
 	at     *process // whose gateway has taken it
-	words  []string
+	args   []string
 	queue  [][]string // of EXEC
 	// watch is the call by which the client began to watch, for EXEC.
 	watch   *op
@@ -46,7 +46,7 @@ func (o *op) String() string {
 	if o.members != nil {
 		return fmt.Sprint("group of ", o.members)
 	}
-	return fmt.Sprintf("client %d: %s %v", o.client.index, strings.Join(o.words, " "), o.queue)
+	return fmt.Sprintf("client %d: %s %v", o.client.index, strings.Join(o.args, " "), o.queue)
 }
 
 // client makes calls one after the other, to the gateway of one node after the other.
@@ -142,13 +142,13 @@ func (p *process) epochs() (epochs []uint64) {
 	return epochs
 }
 
-func (w *World) info(o *op) *command.Info { return w.infoOf(o.words) }
+func (w *World) info(o *op) *command.Info { return w.infoOf(o.args) }
 
-func (w *World) infoOf(words []string) *command.Info {
-	if words[0][0] == '~' {
-		return w.o.Setup.find(words[0])
+func (w *World) infoOf(args []string) *command.Info {
+	if args[0][0] == '~' {
+		return w.o.Setup.find(args[0])
 	}
-	info, refusal := w.o.Setup.table.Resolve(toArgs(words))
+	info, refusal := w.o.Setup.table.Resolve(toArgs(args))
 	if refusal != "" {
 		panic(string(refusal))
 	}
@@ -166,7 +166,7 @@ func toArgs(words []string) [][]byte {
 // call makes what a gateway submits.
 func (w *World) call(o *op, info *command.Info) *saga.Call {
 	call := &saga.Call{
-		Cmd: info, Args: toArgs(o.words), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Waited: o.again,
+		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Waited: o.again,
 	}
 	for _, q := range o.queue {
 		call.Queue = append(call.Queue, saga.Queued{Cmd: w.infoOf(q), Args: toArgs(q)})
@@ -201,8 +201,8 @@ func (o *op) answer(text string, blocked bool) {
 	if blocked || o.at.dead || c.at != o.at {
 		return
 	}
-	if o.words[0] == saga.WatchName && !o.undone && !o.unsure {
-		o.watches = watchesOf(o.words, text)
+	if o.args[0] == saga.WatchName && !o.undone && !o.unsure {
+		o.watches = watchesOf(o.args, text)
 		c.watch = o
 	}
 	c.over()
@@ -229,9 +229,9 @@ func (c *client) disconnected(p *process) {
 	}
 }
 
-func watchesOf(words []string, text string) (watches []saga.Watch) {
+func watchesOf(args []string, text string) (watches []saga.Watch) {
 	_, rest := reply.Parse([]byte(text))
-	for _, key := range words[1:] {
+	for _, key := range args[1:] {
 		var v reply.Value
 		v, rest = reply.Parse(rest)
 		watches = append(watches, saga.Watch{Key: []byte(key), Version: v.Int})

@@ -73,7 +73,7 @@ func (f *forwarded) send() {
 		return
 	}
 	p := f.p
-	args := toArgs(f.op.words)
+	args := toArgs(f.op.args)
 	in := slot.Of(args[f.cmd.KeyPos])
 	index := p.env.Slots.Shard(in)
 	d := p.env.Topology.Load()

@@ -48,16 +48,16 @@ func newLedger(w *World) *ledger {
 
 // next returns a client's next call: a command, a transaction or a script.
 func (l *ledger) next(c *client) *op {
-	e := &entry{value: c.tag(), op: &op{words: []string{saga.ExecName}}}
+	e := &entry{value: c.tag(), op: &op{args: []string{saga.ExecName}}}
 	for _, i := range l.w.rng.Perm(books)[:1+l.w.rng.IntN(3)] {
 		e.lists = append(e.lists, fmt.Sprint("book", i))
 		e.op.queue = append(e.op.queue, []string{"RPUSH", fmt.Sprint("book", i), e.value})
 	}
 	switch {
 	case len(e.lists) == 1:
-		e.op = &op{words: e.op.queue[0]}
+		e.op = &op{args: e.op.queue[0]}
 	case len(e.lists) == 2 && l.w.rng.IntN(2) == 0:
-		e.op = &op{words: []string{"EVAL", push, "2", e.lists[0], e.lists[1], e.value, e.value}}
+		e.op = &op{args: []string{"EVAL", push, "2", e.lists[0], e.lists[1], e.value, e.value}}
 	}
 	l.entries, l.of[e.op] = append(l.entries, e), e
 	return e.op

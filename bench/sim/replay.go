@@ -96,7 +96,7 @@ func (r *reference) compare(o *op) {
 	if o.unsure && o.replied && !saysUnknown(o.text) && !saysNothingDone(o.text) { // it was stale, and has changed nothing
 		return
 	}
-	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.words[1:], r.forgetful) {
+	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.args[1:], r.forgetful) {
 		if o.replied || !o.moment.wrote {
 			return
 		}
@@ -123,7 +123,7 @@ func (r *reference) forget(m *moment) {
 func (r *reference) run(o *op) (text string, blocked bool) {
 	info := r.w.info(o)
 	if info.Route == command.RouteSingle {
-		return r.w.o.Setup.do(r.handle.Engine, 0, o.words), false
+		return r.w.o.Setup.do(r.handle.Engine, 0, o.args), false
 	}
 	call := r.w.call(o, info)
 	call.Now = startTime
@@ -144,8 +144,8 @@ func (r *reference) run(o *op) (text string, blocked bool) {
 		r.w.fail("the reference cannot run %v", o)
 	}
 	text = string(call.Out.Buf)
-	if o.words[0] == saga.WatchName {
-		r.watches[o] = watchesOf(o.words, text)
+	if o.args[0] == saga.WatchName {
+		r.watches[o] = watchesOf(o.args, text)
 		return o.text, false // versions are a shard's own matter
 	}
 	return text, blocked
@@ -189,9 +189,9 @@ func (s *Setup) value(e *engine.Engine, db int, key string) string {
 	case keyspace.List:
 		return s.do(e, db, []string{"LRANGE", key, "0", "-1"})
 	case keyspace.Set:
-		words := strings.Fields(s.do(e, db, []string{"SMEMBERS", key}))
-		slices.Sort(words)
-		return strings.Join(words, " ")
+		args := strings.Fields(s.do(e, db, []string{"SMEMBERS", key}))
+		slices.Sort(args)
+		return strings.Join(args, " ")
 	default:
 		text := s.do(e, db, []string{"GET", key})
 		if r := e.KS.Peek(&k); r != 0 && e.KS.Arena.Expiry(r) != 0 {

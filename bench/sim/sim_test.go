@@ -182,16 +182,16 @@ func TestKnownSeeds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range strings.Split(string(text), "\n") {
-		words := strings.Fields(line)
-		if len(words) < 2 || words[0] == "#" {
+		args := strings.Fields(line)
+		if len(args) < 2 || args[0] == "#" {
 			continue
 		}
-		seed, err := strconv.ParseUint(words[1], 10, 64)
+		seed, err := strconv.ParseUint(args[1], 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, k := range worldKinds {
-			if strings.ReplaceAll(k.name, " ", "_") == words[0] {
+			if strings.ReplaceAll(k.name, " ", "_") == args[0] {
 				run(t, k.options(t, seed))
 			}
 		}

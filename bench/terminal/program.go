@@ -33,14 +33,14 @@ var builtToRun = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\
 
 // program is Program for the word by which the system has started the executable.
 // inModule tells that the working directory is the module's root.
-func program(word, executable string, inModule bool) string {
+func program(argv0, executable string, inModule bool) string {
 	switch {
 	case builtToRun.MatchString(filepath.Clean(executable)) && inModule:
 		return "go run " + packageDir
 	case builtToRun.MatchString(filepath.Clean(executable)):
 		return "go run " + address
 	}
-	return Quote(word)
+	return Quote(argv0)
 }
 
 func isDir(path string) bool {

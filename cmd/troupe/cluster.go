@@ -141,15 +141,15 @@ func removeCommand(node *remote) *cobra.Command {
 	return cmd
 }
 
-func removeNode(c *cobra.Command, node *remote, word string, sure *confirmation) error {
+func removeNode(c *cobra.Command, node *remote, nodeArg string, sure *confirmation) error {
 	st, err := node.status()
 	if err != nil {
 		return err
 	}
-	words := []string{"TROUPE", "FORGET", word}
-	n := findNode(st, word)
+	args := []string{"TROUPE", "FORGET", nodeArg}
+	n := findNode(st, nodeArg)
 	if n != nil {
-		words[2] = n.ID // which stays its own, whatever else changes
+		args[2] = n.ID // which stays its own, whatever else changes
 	}
 	given := "It had no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
@@ -159,7 +159,7 @@ func removeNode(c *cobra.Command, node *remote, word string, sure *confirmation)
 		if err := sure.ask(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
-		words = append(words, "YES")
+		args = append(args, "YES")
 		given = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
 		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
@@ -170,13 +170,13 @@ func removeNode(c *cobra.Command, node *remote, word string, sure *confirmation)
 		if err := sure.ask(c, fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), keyCount(n.Keys))); err != nil {
 			return err
 		}
-		words = append(words, "YES")
+		args = append(args, "YES")
 		given = fmt.Sprintf("Shards that begin empty on other nodes: %d.", n.Shards)
 	}
-	if _, err := node.ask(words...); err != nil {
+	if _, err := node.ask(args...); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Node %s is forgotten. %s\n", word, given)
+	fmt.Fprintf(c.OutOrStdout(), "Node %s is forgotten. %s\n", nodeArg, given)
 	return nil
 }
 
@@ -227,15 +227,15 @@ func drainCommand(node *remote) *cobra.Command {
 // pollEvery is how often a drain's progress is looked at.
 const pollEvery = 500 * time.Millisecond
 
-func drain(ctx context.Context, node *remote, word string, out io.Writer) error {
+func drain(ctx context.Context, node *remote, nodeArg string, out io.Writer) error {
 	st, err := node.status()
 	if err != nil {
 		return err
 	}
-	if found := findNode(st, word); found != nil {
-		word = found.ID // which stays its own, whatever else changes
+	if found := findNode(st, nodeArg); found != nil {
+		nodeArg = found.ID // which stays its own, whatever else changes
 	}
-	if _, err := node.ask("TROUPE", "DRAIN", word); err != nil {
+	if _, err := node.ask("TROUPE", "DRAIN", nodeArg); err != nil {
 		return err
 	}
 	p := progress{w: out, live: terminal.Is(out)}
@@ -244,7 +244,7 @@ func drain(ctx context.Context, node *remote, word string, out io.Writer) error 
 		if err != nil {
 			return p.end(err)
 		}
-		n := findNode(st, word)
+		n := findNode(st, nodeArg)
 		switch {
 		case n == nil:
 			return p.end(nil, "The node has left the cluster.")

@@ -60,13 +60,13 @@ func (r *remote) close() {
 }
 
 // ask sends a command and returns the text of its reply.
-func (r *remote) ask(words ...string) (string, error) {
+func (r *remote) ask(args ...string) (string, error) {
 	if r.conn == nil {
 		if err := r.connect(); err != nil {
 			return "", err
 		}
 	}
-	return r.do(words...)
+	return r.do(args...)
 }
 
 // dial opens a connection to the node that is not logged in.
@@ -112,8 +112,8 @@ func (r *remote) connect() error {
 	return err
 }
 
-func (r *remote) do(words ...string) (string, error) {
-	v, err := r.conn.Do(answerWait, words...)
+func (r *remote) do(args ...string) (string, error) {
+	v, err := r.conn.Do(answerWait, args...)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():

@@ -33,7 +33,7 @@ var unsafeToIgnore = map[string]string{
 }
 
 // manyWords has the directives that take several arguments, besides those that are lists.
-var manyWords = []string{
+var multiArgDirectives = []string{
 	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof", "save",
 	"rdma-bind", "shutdown-on-sigint", "shutdown-on-sigterm",
 }
@@ -108,7 +108,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	switch _, list := f.Value.(pflag.SliceValue); {
 	case len(d.Args) == 0 && d.Name != "save":
 		return errors.New("its value is missing")
-	case len(d.Args) > 1 && !list && !slices.Contains(manyWords, f.Name):
+	case len(d.Args) > 1 && !list && !slices.Contains(multiArgDirectives, f.Name):
 		return errors.New("give one value, in quotes if it has spaces; a comment needs a line of its own")
 	case f.Changed && !inFile(f):
 		return nil

@@ -191,11 +191,11 @@ func (d *dev) supervise(ctx context.Context) error {
 
 // again is the command that starts the child once more.
 func (c *child) again() string {
-	words := []string{terminal.Program()}
+	args := []string{terminal.Program()}
 	for _, arg := range c.cmd.Args[1:] {
-		words = append(words, terminal.Quote(arg))
+		args = append(args, terminal.Quote(arg))
 	}
-	return strings.Join(words, " ")
+	return strings.Join(args, " ")
 }
 
 // how tells how a process has ended.

@@ -184,8 +184,8 @@ func TestDevTellsNodes(t *testing.T) {
 	}
 	var joins []string
 	for i, c := range d.children {
-		words := c.cmd.Args
-		line := strings.Join(words[1:], " ")
+		args := c.cmd.Args
+		line := strings.Join(args[1:], " ")
 		join := regexp.MustCompile(`--join=(127\.0\.0\.1:\d+,127\.0\.0\.1:\d+) `).FindStringSubmatch(line)
 		gossip := regexp.MustCompile(`--gossip-port=(\d+) --actor-port=\d+ --stream-port=\d+ `).FindStringSubmatch(line)
 		if join == nil || gossip == nil || !strings.Contains(join[1], ":"+gossip[1]) {

@@ -80,8 +80,8 @@ func newImporting(c *cobra.Command, node *remote) *importing {
 }
 
 // ask sends TROUPE IMPORT with these words.
-func (m *importing) ask(words ...string) (st importer.Status, err error) {
-	text, err := m.node.ask(append([]string{"TROUPE", "IMPORT"}, words...)...)
+func (m *importing) ask(args ...string) (st importer.Status, err error) {
+	text, err := m.node.ask(append([]string{"TROUPE", "IMPORT"}, args...)...)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &st)
 	}

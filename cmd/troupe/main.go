@@ -92,7 +92,7 @@ func helpCommand() *cobra.Command {
 				return err
 			}
 			if len(rest) > 0 {
-				return wrongWords(about, rest)
+				return argsError(about, rest)
 			}
 			return about.Help()
 		},

@@ -78,15 +78,15 @@ func (b *buffer) await(t *testing.T, text string) {
 }
 
 // command runs a command line in this process.
-func command(ctx context.Context, words ...string) (string, error) {
+func command(ctx context.Context, args ...string) (string, error) {
 	var out buffer
-	err := commandTo(ctx, &out, words...)
+	err := commandTo(ctx, &out, args...)
 	return out.String(), err
 }
 
-func commandTo(ctx context.Context, out *buffer, words ...string) error {
+func commandTo(ctx context.Context, out *buffer, args ...string) error {
 	cmd := root()
-	cmd.SetArgs(words)
+	cmd.SetArgs(args)
 	cmd.SetOut(out)
 	cmd.SetErr(out)
 	return cmd.ExecuteContext(ctx)

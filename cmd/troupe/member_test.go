@@ -44,7 +44,7 @@ func TestStartupTells(t *testing.T) {
 
 // TestNodeFlags: what does not go together is said before anything is started.
 func TestNodeFlags(t *testing.T) {
-	for words, want := range map[string]string{
+	for args, want := range map[string]string{
 		"--bootstrap-expect 3":                                "give --join, too",
 		"--isolated --join 10.0.0.1":                          "leave out --join",
 		"--gossip-port 70000":                                 "--gossip-port 70000: a port is a number",
@@ -66,8 +66,8 @@ func TestNodeFlags(t *testing.T) {
 		"--port 0 --insecure --advertise 192.0.2.1":           "192.0.2.1 is no address of this machine",
 		"--port 0 --join 127.0.0.1 --stream-port " + taken(t): "give another one with --stream-port",
 	} {
-		if out, err := command(t.Context(), strings.Fields("node "+words)...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q\n%s", words, err, want, out)
+		if out, err := command(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q\n%s", args, err, want, out)
 		}
 	}
 }

@@ -63,12 +63,12 @@ func paste(t *testing.T, line string) (string, error) {
 }
 
 // shellWords splits a command line, up to a redirection.
-func shellWords(line string) (words []string) {
+func shellWords(line string) (args []string) {
 	line, _, _ = strings.Cut(line, " > ")
 	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1) {
-		words = append(words, strings.Trim(word, "'"))
+		args = append(args, strings.Trim(word, "'"))
 	}
-	return words
+	return args
 }
 
 // pasteFrom waits until the output of a command suggests a command that begins with prefix, and runs that.
@@ -191,9 +191,9 @@ func runSuggestion(t *testing.T, line string) {
 // connects to a node. The others start nodes or long benchmarks, and their own tests run them.
 func parseSuggestion(t *testing.T, line string) (connects bool) {
 	t.Helper()
-	words := shellWords(line)[1:]
-	cmd, rest, err := root().Find(words)
-	if err == nil && len(words) == 1 && len(rest) == 0 && words[0] != "top" {
+	args := shellWords(line)[1:]
+	cmd, rest, err := root().Find(args)
+	if err == nil && len(args) == 1 && len(rest) == 0 && args[0] != "top" {
 		return false // The text only refers to the command by its name.
 	}
 	if err == nil {

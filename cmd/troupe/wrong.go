@@ -43,7 +43,7 @@ func explainMisuse(cmd *cobra.Command) {
 			if check(c, args) == nil {
 				return nil
 			}
-			return wrongWords(c, args)
+			return argsError(c, args)
 		}
 	}
 	if run := cmd.RunE; run != nil {
@@ -55,7 +55,7 @@ func explainMisuse(cmd *cobra.Command) {
 }
 
 // wrongWords says what is wrong with words that are no flags.
-func wrongWords(cmd *cobra.Command, args []string) error {
+func argsError(cmd *cobra.Command, args []string) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	switch {
 	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && atMostAFile(cmd, args[:1]) == nil:

@@ -63,11 +63,11 @@ func TestVariables(t *testing.T) {
 	} {
 		t.Run(c.name+"="+c.value, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
-			words, want := []string{"node"}, c.want
+			args, want := []string{"node"}, c.want
 			if want == "" { // all is well, but for the flag that ends it
-				words, want = append(words, "--shards", "0"), "--shards 0: give a number from 1 to 1024"
+				args, want = append(args, "--shards", "0"), "--shards 0: give a number from 1 to 1024"
 			}
-			if _, err := command(t.Context(), words...); err == nil || !strings.Contains(err.Error(), want) {
+			if _, err := command(t.Context(), args...); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %q", err, want)
 			}
 		})
@@ -114,9 +114,9 @@ func TestLogLevel(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
-	for _, words := range []string{"version", "--version", "-v"} {
-		if out, err := command(t.Context(), words); err != nil || out != version.Line()+"\n" {
-			t.Errorf("troupe %s: %v %q", words, err, out)
+	for _, args := range []string{"version", "--version", "-v"} {
+		if out, err := command(t.Context(), args); err != nil || out != version.Line()+"\n" {
+			t.Errorf("troupe %s: %v %q", args, err, out)
 		}
 	}
 }
@@ -129,8 +129,8 @@ func TestHelp(t *testing.T) {
 		for _, sub := range c.Commands() {
 			all(sub)
 		}
-		words := append(strings.Fields(c.CommandPath())[1:], "--help")
-		out, err := command(t.Context(), words...)
+		args := append(strings.Fields(c.CommandPath())[1:], "--help")
+		out, err := command(t.Context(), args...)
 		if err != nil || strings.Count(out, "\n") < 3 {
 			t.Errorf("%s: %v\n%s", c.CommandPath(), err, out)
 		}

@@ -233,7 +233,7 @@ func (o *restoreOptions) use(t *saga.Tx) int64 {
 func parseRestore(args [][]byte) (o restoreOptions, refusal reply.Error) {
 	o.idle, o.frequency = -1, -1
 	for i := 4; i < len(args); i++ {
-		is := func(word string) bool { return engine.IsWord(args[i], word) }
+		is := func(arg string) bool { return engine.IsWord(args[i], arg) }
 		more, ok := i+1 < len(args), true
 		switch {
 		case is("REPLACE"):

@@ -45,31 +45,31 @@ func FuzzArguments(f *testing.F) {
 		n.run([][]byte{[]byte("FLUSHALL")})
 		lines := bytes.SplitN(input, []byte("\n"), maxFuzzedLines+1)
 		for _, line := range lines[:min(len(lines), maxFuzzedLines)] {
-			words := bytes.Split(line, []byte(" "))
-			if n.env.Table.Lookup(words[0]) == nil {
+			args := bytes.Split(line, []byte(" "))
+			if n.env.Table.Lookup(args[0]) == nil {
 				sum := 0
-				for _, b := range words[0] {
+				for _, b := range args[0] {
 					sum += int(b)
 				}
-				words[0] = []byte(fuzzed[sum%len(fuzzed)].Name)
+				args[0] = []byte(fuzzed[sum%len(fuzzed)].Name)
 			}
-			n.oneReply(t, words)
+			n.oneReply(t, args)
 		}
 	})
 }
 
 // oneReply runs a command, if a gateway would, and checks the form of its reply.
-func (n *localNode) oneReply(t *testing.T, words [][]byte) {
-	info, refused := n.env.Table.Resolve(words)
+func (n *localNode) oneReply(t *testing.T, args [][]byte) {
+	info, refused := n.env.Table.Resolve(args)
 	if refused != "" || info.Route == command.RouteLocal {
 		return
 	}
 	for _, proto := range []uint8{reply.RESP2, reply.RESP3} {
 		out := &reply.Writer{Proto: proto}
 		if info.Route == command.RouteSingle {
-			n.single(info, words, out)
+			n.single(info, args, out)
 		} else {
-			call := &saga.Call{Cmd: info, Args: words, Now: n.now, Out: out, Local: localConn{}}
+			call := &saga.Call{Cmd: info, Args: args, Now: n.now, Out: out, Local: localConn{}}
 			if !n.runner.Inline(call) {
 				return // a script that takes long, which goes by messages
 			}
@@ -77,7 +77,7 @@ func (n *localNode) oneReply(t *testing.T, words [][]byte) {
 		rest := out.Buf
 		for owed := 1; owed > 0; owed-- {
 			if len(rest) == 0 {
-				t.Fatalf("%q: a reply ends early: %q", words, out.Buf)
+				t.Fatalf("%q: a reply ends early: %q", args, out.Buf)
 			}
 			var v reply.Value
 			if v, rest = reply.Parse(rest); v.Len > 0 {
@@ -85,7 +85,7 @@ func (n *localNode) oneReply(t *testing.T, words [][]byte) {
 			}
 		}
 		if len(rest) != 0 {
-			t.Fatalf("%q: more than one reply: %q", words, out.Buf)
+			t.Fatalf("%q: more than one reply: %q", args, out.Buf)
 		}
 	}
 }

@@ -154,14 +154,14 @@ func TestRandomKeyDrawsFromAllShards(t *testing.T) {
 func scanAll(n *localNode, options string) (met []string, calls int) {
 	n.t.Helper()
 	for cursor := "0"; ; {
-		words := strings.Fields(n.do("SCAN " + cursor + " " + options)) // *2 $n cursor *m ($n key)*
-		for i := 5; i < len(words); i += 2 {
-			met = append(met, words[i])
+		args := strings.Fields(n.do("SCAN " + cursor + " " + options)) // *2 $n cursor *m ($n key)*
+		for i := 5; i < len(args); i += 2 {
+			met = append(met, args[i])
 		}
 		if calls++; calls > 10000 {
 			n.t.Fatal("the scan never ends")
 		}
-		if cursor = words[2]; cursor == "0" {
+		if cursor = args[2]; cursor == "0" {
 			slices.Sort(met)
 			return met, calls
 		}

@@ -67,9 +67,9 @@ var geoStoreArgs = []command.Arg{
 
 // geoStoreKeys are the keys of GEORADIUS and GEORADIUSBYMEMBER, whose options begin at a word.
 func geoStoreKeys(options int) []command.KeySpec {
-	stored := func(word string) command.KeySpec {
+	stored := func(arg string) command.KeySpec {
 		return command.KeySpec{
-			Access: command.OW | command.Update, Begin: command.Begin{Keyword: word, StartFrom: options}, Find: command.Find{Step: 1},
+			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: options}, Find: command.Find{Step: 1},
 		}
 	}
 	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
@@ -79,11 +79,11 @@ func geoStoreKeys(options int) []command.KeySpec {
 func georadius(t *saga.Tx, step string, options int) {
 	into := []byte(nil)
 	for i := options; i+1 < len(t.Args); i++ {
-		switch word := t.Args[i]; {
-		case engine.IsWord(word, "STORE"), engine.IsWord(word, "STOREDIST"):
+		switch arg := t.Args[i]; {
+		case engine.IsWord(arg, "STORE"), engine.IsWord(arg, "STOREDIST"):
 			i++
 			into = t.Args[i] // the last one counts
-		case engine.IsWord(word, "COUNT"):
+		case engine.IsWord(arg, "COUNT"):
 			i++
 		}
 	}

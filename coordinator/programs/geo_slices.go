@@ -16,9 +16,9 @@ import (
 func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement
 	var distances []float64
-	words := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.Slice)), nil, []byte(step)}, args[2:]...)
+	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.Slice)), nil, []byte(step)}, args[2:]...)
 	for {
-		step := []saga.Step{{Cmd: t.Find(geo.Slice), Args: words, Key: 1}}
+		step := []saga.Step{{Cmd: t.Find(geo.Slice), Args: stepArgs, Key: 1}}
 		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // so that no large buffer has to grow
 		answer := step[0].Reply
 		if answer[0] == '-' {
@@ -40,7 +40,7 @@ func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElemen
 		}
 		if s.Next != nil {
 			t.Way().Long(t.Env().Slices.Most + 1)
-			words[3] = s.Next
+			stepArgs[3] = s.Next
 			continue
 		}
 		if s.Any || s.Count == 0 || s.Count >= int64(len(found)) {

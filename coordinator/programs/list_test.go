@@ -82,8 +82,8 @@ func TestMultiPop(t *testing.T) {
 func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	n.t.Helper()
 	var args [][]byte
-	for _, word := range strings.Fields(line) {
-		args = append(args, []byte(word))
+	for _, arg := range strings.Fields(line) {
+		args = append(args, []byte(arg))
 	}
 	info, refusal := n.env.Table.Resolve(args)
 	if refusal != "" {

@@ -121,7 +121,7 @@ func (m *migration) parse() reply.Error {
 	args := m.t.Args
 	m.keys = args[3:4]
 	for i := 6; i < len(args); i++ {
-		is, more := func(word string) bool { return engine.IsWord(args[i], word) }, len(args)-1-i
+		is, more := func(arg string) bool { return engine.IsWord(args[i], arg) }, len(args)-1-i
 		switch {
 		case is("COPY"):
 			m.copy = true
@@ -164,11 +164,11 @@ func (m *migration) run() {
 		if m.peer == nil && !m.connect() {
 			return
 		}
-		words := [][]byte{[]byte("RESTORE"), key, num.AppendInt(nil, life), payload}
+		args := [][]byte{[]byte("RESTORE"), key, num.AppendInt(nil, life), payload}
 		if m.replace {
-			words = append(words, []byte("REPLACE"))
+			args = append(args, []byte("REPLACE"))
 		}
-		m.write(words...)
+		m.write(args...)
 		m.sent = append(m.sent, key)
 		if len(m.out.Buf) >= migratePart && !m.exchange() {
 			return
@@ -196,9 +196,9 @@ func (m *migration) connect() bool {
 	return true
 }
 
-func (m *migration) write(words ...[]byte) {
-	m.out.Array(len(words))
-	for _, w := range words {
+func (m *migration) write(args ...[]byte) {
+	m.out.Array(len(args))
+	for _, w := range args {
 		m.out.Bulk(w)
 	}
 }

@@ -26,14 +26,14 @@ func longRead(t *saga.Tx) {
 	t.Way().LeaveLoop()
 	part := reply.Writer{Proto: t.Out.Proto}
 	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
-	words := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
+	args := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
 	for next := uint64(1); next != 0; {
 		part.Buf = nil
-		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: words, Key: 1}}
+		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}
 		t.DoIn(&part, steps)
 		next = binary.LittleEndian.Uint64(steps[0].Reply)
 		t.Out.Raw(steps[0].Reply[engine.SliceHead:])
-		words[2] = num.AppendInt(nil, int64(next))
+		args[2] = num.AppendInt(nil, int64(next))
 	}
 	t.Out.Errs += part.Errs
 }

@@ -20,16 +20,16 @@ func TestScanByMessages(t *testing.T) {
 		met := map[string]bool{}
 		for cursor, page := "0", 1; page == 1 || cursor != "0"; page++ {
 			reply := n.byMessages(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
-			words := strings.Fields(reply) // *2 $n cursor *n, and $n before each name
-			cursor = words[2]
-			if found := (len(words) - 4) / 2; found >= 2*count {
+			args := strings.Fields(reply) // *2 $n cursor *n, and $n before each name
+			cursor = args[2]
+			if found := (len(args) - 4) / 2; found >= 2*count {
 				t.Errorf("COUNT %d gives %d keys", count, found)
 			}
-			for i := 5; i < len(words); i += 2 {
-				if met[words[i]] {
-					t.Errorf("COUNT %d: %s comes twice", count, words[i])
+			for i := 5; i < len(args); i += 2 {
+				if met[args[i]] {
+					t.Errorf("COUNT %d: %s comes twice", count, args[i])
 				}
-				met[words[i]] = true
+				met[args[i]] = true
 			}
 		}
 		if len(met) != keys {

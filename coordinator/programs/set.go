@@ -88,15 +88,15 @@ func sizeOf(sets []setInput) (n int) {
 // askSets runs a command on each of keys that replies with the members of a set or their number. most is its argument behind
 // the key, nil: it has none.
 func askSets(t *saga.Tx, name string, most []byte, keys [][]byte) (sets []setInput, ok bool) {
-	words := 2
+	argc := 2
 	if most != nil {
-		words = 3
+		argc = 3
 	}
-	cmd, args := t.Find(name), make([][]byte, 0, words*len(keys))
+	cmd, args := t.Find(name), make([][]byte, 0, argc*len(keys))
 	steps := t.Steps(len(keys))
 	for i, key := range keys {
-		args = append(args, nil, key, most)[:words*(i+1)]
-		steps[i] = saga.Step{Cmd: cmd, Args: args[words*i : words*(i+1) : words*(i+1)], Key: 1}
+		args = append(args, nil, key, most)[:argc*(i+1)]
+		steps[i] = saga.Step{Cmd: cmd, Args: args[argc*i : argc*(i+1) : argc*(i+1)], Key: 1}
 	}
 	t.Do(steps)
 	sets = make([]setInput, len(keys))

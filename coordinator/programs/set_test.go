@@ -145,9 +145,9 @@ func algebraModel(op string, sets []map[string]bool) (outcome []string) {
 
 // sortedMembers returns the members in a reply, sorted.
 func sortedMembers(b string) (members []string) {
-	words := strings.Split(b, " ")
-	for i := 2; i < len(words); i += 2 {
-		members = append(members, words[i])
+	args := strings.Split(b, " ")
+	for i := 2; i < len(args); i += 2 {
+		members = append(members, args[i])
 	}
 	slices.Sort(members)
 	return members

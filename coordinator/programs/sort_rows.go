@@ -84,15 +84,15 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	readOnly := t.Cmd.Flags&command.ReadOnly != 0
 	restricted := t.Call.User != nil && !t.Call.User.MayReadAllWith(t.Cmd, t.Args)
 	for i := 2; i < len(t.Args); i++ {
-		word, left := t.Args[i], len(t.Args)-i-1
+		arg, left := t.Args[i], len(t.Args)-i-1
 		switch {
-		case engine.IsWord(word, "ASC"):
+		case engine.IsWord(arg, "ASC"):
 			q.desc = false
-		case engine.IsWord(word, "DESC"):
+		case engine.IsWord(arg, "DESC"):
 			q.desc = true
-		case engine.IsWord(word, "ALPHA"):
+		case engine.IsWord(arg, "ALPHA"):
 			q.alpha = true
-		case engine.IsWord(word, "LIMIT") && left >= 2:
+		case engine.IsWord(arg, "LIMIT") && left >= 2:
 			if q.skip, ok = num.ParseInt(t.Args[i+1]); ok {
 				q.count, ok = num.ParseInt(t.Args[i+2])
 			}
@@ -101,10 +101,10 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 				return q, false
 			}
 			i += 2
-		case engine.IsWord(word, "STORE") && left >= 1 && !readOnly:
+		case engine.IsWord(arg, "STORE") && left >= 1 && !readOnly:
 			q.store = t.Args[i+1]
 			i++
-		case engine.IsWord(word, "BY") && left >= 1:
+		case engine.IsWord(arg, "BY") && left >= 1:
 			by := readPattern(t.Args[i+1])
 			if by.kind == patternKeys && restricted {
 				t.Out.Error("ERR BY" + errSortDenied)
@@ -112,7 +112,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			}
 			q.by, q.unsorted = &by, q.unsorted || by.kind != patternKeys
 			i++
-		case engine.IsWord(word, "GET") && left >= 1:
+		case engine.IsWord(arg, "GET") && left >= 1:
 			if restricted {
 				t.Out.Error("ERR GET" + errSortDenied)
 				return q, false
@@ -191,8 +191,8 @@ func looksUp(args [][]byte) bool {
 
 // storesNothing tells whether a SORT only reads.
 func storesNothing(args [][]byte) bool {
-	for _, word := range args[2:] {
-		if engine.IsWord(word, "STORE") {
+	for _, arg := range args[2:] {
+		if engine.IsWord(arg, "STORE") {
 			return false
 		}
 	}

@@ -70,11 +70,11 @@ var xreadgroupSpec = command.Spec{
 
 // onlyLooks tells whether an XREAD does not wait.
 func onlyLooks(args [][]byte) bool {
-	for _, word := range args[1:] {
-		if engine.IsWord(word, "STREAMS") {
+	for _, arg := range args[1:] {
+		if engine.IsWord(arg, "STREAMS") {
 			return true
 		}
-		if engine.IsWord(word, "BLOCK") {
+		if engine.IsWord(arg, "BLOCK") {
 			return false
 		}
 	}

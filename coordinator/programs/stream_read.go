@@ -57,26 +57,26 @@ func readStreams(t *saga.Tx, grouped bool) {
 func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
 	var noAck [][]byte
 	for i := 1; i < len(t.Args); i++ {
-		word, rest := t.Args[i], t.Args[i+1:]
+		arg, rest := t.Args[i], t.Args[i+1:]
 		switch ok = true; {
-		case len(rest) > 0 && engine.IsWord(word, "BLOCK"):
+		case len(rest) > 0 && engine.IsWord(arg, "BLOCK"):
 			i++
 			ok = r.readTimeout(t, rest[0])
-		case len(rest) > 0 && engine.IsWord(word, "COUNT"):
+		case len(rest) > 0 && engine.IsWord(arg, "COUNT"):
 			i++
 			if r.count, ok = num.ParseInt(rest[0]); !ok {
 				t.Out.Error(reply.ErrNotInteger)
 			}
 			r.count = max(r.count, 0)
-		case len(rest) > 0 && engine.IsWord(word, "STREAMS"):
+		case len(rest) > 0 && engine.IsWord(arg, "STREAMS"):
 			return r.readKeys(t, rest, grouped, noAck)
-		case len(rest) > 1 && engine.IsWord(word, "GROUP"):
+		case len(rest) > 1 && engine.IsWord(arg, "GROUP"):
 			i += 2
 			if r.group = rest[:2:2]; !grouped {
 				t.Out.Error(errGroupOnly)
 				return false
 			}
-		case engine.IsWord(word, "NOACK"):
+		case engine.IsWord(arg, "NOACK"):
 			if noAck = t.Args[i : i+1]; !grouped {
 				t.Out.Error(errNoAckOnly)
 				return false
@@ -109,8 +109,8 @@ func (r *streamRead) readTimeout(t *saga.Tx, text []byte) (ok bool) {
 	return ok
 }
 
-func (r *streamRead) readKeys(t *saga.Tx, words [][]byte, grouped bool, noAck [][]byte) bool {
-	if len(words)%2 != 0 {
+func (r *streamRead) readKeys(t *saga.Tx, args [][]byte, grouped bool, noAck [][]byte) bool {
+	if len(args)%2 != 0 {
 		t.Out.Error(errUnbalanced)
 		return false
 	}
@@ -118,7 +118,7 @@ func (r *streamRead) readKeys(t *saga.Tx, words [][]byte, grouped bool, noAck []
 		t.Out.Error(errGroupNone)
 		return false
 	}
-	r.keys, r.ids = words[:len(words)/2], words[len(words)/2:]
+	r.keys, r.ids = args[:len(args)/2], args[len(args)/2:]
 	if grouped {
 		if max(len(r.group[0]), len(r.group[1])) > stream.MaxName {
 			t.Out.Error(stream.ErrLongName)

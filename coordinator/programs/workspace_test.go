@@ -221,22 +221,22 @@ func randomScript(rng *rand.Rand, keys []string) [][]byte {
 	}
 	var text strings.Builder
 	for range 1 + rng.IntN(6) {
-		words := strings.Fields(all[rng.IntN(len(all))])
-		for i, w := range words {
+		args := strings.Fields(all[rng.IntN(len(all))])
+		for i, w := range args {
 			switch {
 			case i > 0 && len(w) == 1 && w[0] >= 'A' && w[0] <= 'C':
-				words[i] = fmt.Sprintf("KEYS[%d]", 1+rng.IntN(len(keys)))
+				args[i] = fmt.Sprintf("KEYS[%d]", 1+rng.IntN(len(keys)))
 			case w == "U":
-				words[i] = fmt.Sprintf("'u%d'", rng.IntN(3))
+				args[i] = fmt.Sprintf("'u%d'", rng.IntN(3))
 			case w == "LARGE":
-				words[i] = fmt.Sprintf("string.rep('x', %d)", saga.MaxWorkspaceValue+1)
+				args[i] = fmt.Sprintf("string.rep('x', %d)", saga.MaxWorkspaceValue+1)
 			case i > 0 && strings.HasSuffix(w, "N") && len(w) <= 2:
-				words[i] = fmt.Sprintf("'%s%d'", w[:len(w)-1], rng.IntN(5))
+				args[i] = fmt.Sprintf("'%s%d'", w[:len(w)-1], rng.IntN(5))
 			default:
-				words[i] = "'" + w + "'"
+				args[i] = "'" + w + "'"
 			}
 		}
-		if call := strings.Join(words, ","); rng.IntN(3) == 0 {
+		if call := strings.Join(args, ","); rng.IntN(3) == 0 {
 			fmt.Fprintf(&text, "redis.call(%s) ", call) // which may end the script
 		} else {
 			fmt.Fprintf(&text, "r[#r+1] = redis.pcall(%s) ", call)

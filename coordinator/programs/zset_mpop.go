@@ -91,10 +91,10 @@ func parseZmpop(t *saga.Tx, at int) (p zsetPop, ok bool) {
 	p = zsetPop{step: "~zmpop", keys: t.Args[first : first+int(n)], count: []byte("1")}
 	rest := t.Args[first+int(n):]
 	switch {
-	case engine.IsWord(rest[0], zset.MinWord):
-		p.end = zset.MinWord
-	case engine.IsWord(rest[0], zset.MaxWord):
-		p.end = zset.MaxWord
+	case engine.IsWord(rest[0], zset.MinArg):
+		p.end = zset.MinArg
+	case engine.IsWord(rest[0], zset.MaxArg):
+		p.end = zset.MaxArg
 	default:
 		t.Out.Error(reply.ErrSyntax)
 		return p, false

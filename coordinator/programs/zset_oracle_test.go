@@ -62,11 +62,11 @@ func startZsetOracle(t *testing.T) *zsetOracle {
 	return nil
 }
 
-func (o *zsetOracle) raw(words ...string) []byte {
+func (o *zsetOracle) raw(args ...string) []byte {
 	o.t.Helper()
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
 	}
 	if _, err := o.conn.Write(b.Bytes()); err != nil {
@@ -148,39 +148,39 @@ func (g *zsetGrammar) int() string {
 	return strconv.Itoa(g.IntN(16) - 6)
 }
 
-func (g *zsetGrammar) maybe(words ...string) []string {
+func (g *zsetGrammar) maybe(args ...string) []string {
 	if g.IntN(2) == 0 {
 		return nil
 	}
-	return words
+	return args
 }
 
-func cat(parts ...[]string) (words []string) {
+func cat(parts ...[]string) (args []string) {
 	for _, p := range parts {
-		words = append(words, p...)
+		args = append(args, p...)
 	}
-	return words
+	return args
 }
 
-func (g *zsetGrammar) pairs() (words []string) {
+func (g *zsetGrammar) pairs() (args []string) {
 	for range 1 + g.IntN(3)*g.IntN(2) {
-		words = append(words, g.score(), g.member())
+		args = append(args, g.score(), g.member())
 	}
-	return words
+	return args
 }
 
-func (g *zsetGrammar) members() (words []string) {
+func (g *zsetGrammar) members() (args []string) {
 	for range 1 + g.IntN(4) {
-		words = append(words, g.member())
+		args = append(args, g.member())
 	}
-	return words
+	return args
 }
 
-func (g *zsetGrammar) addOptions() (words []string) {
+func (g *zsetGrammar) addOptions() (args []string) {
 	for g.IntN(3) == 0 {
-		words = append(words, pick(g, "NX", "xx", "GT", "LT", "CH", "incr"))
+		args = append(args, pick(g, "NX", "xx", "GT", "LT", "CH", "incr"))
 	}
-	return words
+	return args
 }
 
 func (g *zsetGrammar) write() []string {
@@ -210,11 +210,11 @@ func (g *zsetGrammar) write() []string {
 }
 
 func (g *zsetGrammar) pop() []string {
-	words := []string{"ZMPOP", "2", g.input(), g.input(), pick(g, "MIN", "MAX", "MID")}
+	args := []string{"ZMPOP", "2", g.input(), g.input(), pick(g, "MIN", "MAX", "MID")}
 	if g.IntN(8) == 0 {
-		words[1] = g.int()
+		args[1] = g.int()
 	}
-	return cat(words, g.maybe("COUNT", g.int()))
+	return cat(args, g.maybe("COUNT", g.int()))
 }
 
 // selection is what follows ZRANGE, or ZRANGESTORE and its destination.
@@ -233,23 +233,23 @@ func (g *zsetGrammar) selection() []string {
 // algebra is numkeys and all that follows it.
 func (g *zsetGrammar) algebra() []string {
 	n := 1 + g.IntN(3)
-	words := []string{strconv.Itoa(n)}
+	args := []string{strconv.Itoa(n)}
 	if g.IntN(12) == 0 {
-		words[0] = g.int()
+		args[0] = g.int()
 	}
 	for range n {
-		words = append(words, g.input())
+		args = append(args, g.input())
 	}
 	switch g.IntN(4) {
 	case 0:
-		words = append(words, "WEIGHTS")
+		args = append(args, "WEIGHTS")
 		for range n {
-			words = append(words, g.score())
+			args = append(args, g.score())
 		}
 	case 1:
-		words = append(words, "AGGREGATE", pick(g, "SUM", "min", "MAX", "AVG"))
+		args = append(args, "AGGREGATE", pick(g, "SUM", "min", "MAX", "AVG"))
 	}
-	return words
+	return args
 }
 
 func (g *zsetGrammar) query() []string {
@@ -284,14 +284,14 @@ func (g *zsetGrammar) query() []string {
 
 // scan walks; only a small sorted set has an order that is known.
 func (g *zsetGrammar) scan(encoding string) []string {
-	words := []string{"ZSCAN", "a", pick(g, "0", "0", "", "x", "-1", "18446744073709551616")}
+	args := []string{"ZSCAN", "a", pick(g, "0", "0", "", "x", "-1", "18446744073709551616")}
 	if encoding == "skiplist" {
-		words[1] = pick(g, "text", "absent")
+		args[1] = pick(g, "text", "absent")
 	}
 	for g.IntN(2) == 0 {
-		words = append(words, pick(g, "MATCH", "COUNT", "junk"), pick(g, "m*", "*", "1", "0", "x", "[xyz]"))
+		args = append(args, pick(g, "MATCH", "COUNT", "junk"), pick(g, "m*", "*", "1", "0", "x", "[xyz]"))
 	}
-	return words
+	return args
 }
 
 func (g *zsetGrammar) command() []string {
@@ -322,10 +322,10 @@ func TestZsetAgainstRedis(t *testing.T) {
 		n.config.ZSetMaxEntries = 4 + int(seed)
 		o.raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
 		g := &zsetGrammar{Rand: rand.New(rand.NewPCG(seed, 1))}
-		both := func(words ...string) {
-			want, got := o.raw(words...), n.raw(words...)
+		both := func(args ...string) {
+			want, got := o.raw(args...), n.raw(args...)
 			if unsignedZero(got) != unsignedZero(want) {
-				t.Fatalf("seed %d: %q\n got %q\nwant %q", seed, words, got, want)
+				t.Fatalf("seed %d: %q\n got %q\nwant %q", seed, args, got, want)
 			}
 		}
 		both("SET", "text", "x")
@@ -334,12 +334,12 @@ func TestZsetAgainstRedis(t *testing.T) {
 			both("SADD", "ints", "12", "-7", "5")
 		}
 		for range 1000 {
-			words := g.command()
-			both(words...)
+			args := g.command()
+			both(args...)
 			both(g.scan(n.encoding("a"))...)
-			both("ZRANGE", words[1], "0", "-1", "WITHSCORES")
-			if want, got := encodingOf(o, words[1]), n.encoding(words[1]); got != want {
-				t.Fatalf("seed %d: after %q %s is a %q, want %q", seed, words, words[1], got, want)
+			both("ZRANGE", args[1], "0", "-1", "WITHSCORES")
+			if want, got := encodingOf(o, args[1]), n.encoding(args[1]); got != want {
+				t.Fatalf("seed %d: after %q %s is a %q, want %q", seed, args, args[1], got, want)
 			}
 		}
 	}

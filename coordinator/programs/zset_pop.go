@@ -56,8 +56,8 @@ var bzpopmaxSpec = command.Spec{
 	},
 }
 
-func bzpopmin(t *saga.Tx) { bzpop(t, zset.MinWord) }
-func bzpopmax(t *saga.Tx) { bzpop(t, zset.MaxWord) }
+func bzpopmin(t *saga.Tx) { bzpop(t, zset.MinArg) }
+func bzpopmax(t *saga.Tx) { bzpop(t, zset.MaxArg) }
 
 func bzpop(t *saga.Tx, end string) {
 	last := len(t.Args) - 1

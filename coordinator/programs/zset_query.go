@@ -103,29 +103,29 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 }
 
 // option reads the option at words[0] and tells how many words it takes.
-func (q *zsetQuery) option(words [][]byte) (used int, refusal reply.Error) {
+func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
 	combines := q.op != zsetDiff && !q.card
 	switch {
-	case combines && len(words) > len(q.inputs) && engine.IsWord(words[0], "WEIGHTS"):
+	case combines && len(args) > len(q.inputs) && engine.IsWord(args[0], "WEIGHTS"):
 		for i := range q.inputs {
 			var ok bool
-			if q.inputs[i].weight, ok = num.ParseFloat(words[1+i]); !ok {
+			if q.inputs[i].weight, ok = num.ParseFloat(args[1+i]); !ok {
 				return 0, errWeight
 			}
 		}
 		return 1 + len(q.inputs), ""
-	case combines && len(words) > 1 && engine.IsWord(words[0], "AGGREGATE"):
-		q.aggregate = zsetAggregate(words[1])
+	case combines && len(args) > 1 && engine.IsWord(args[0], "AGGREGATE"):
+		q.aggregate = zsetAggregate(args[1])
 		if q.aggregate == nil {
 			return 0, reply.ErrSyntax
 		}
 		return 2, ""
-	case !q.stores() && !q.card && engine.IsWord(words[0], "WITHSCORES"):
+	case !q.stores() && !q.card && engine.IsWord(args[0], "WITHSCORES"):
 		q.withScores = true
 		return 1, ""
-	case q.card && len(words) > 1 && engine.IsWord(words[0], "LIMIT"):
+	case q.card && len(args) > 1 && engine.IsWord(args[0], "LIMIT"):
 		var ok bool
-		if q.limit, ok = num.ParseInt(words[1]); !ok || q.limit < 0 {
+		if q.limit, ok = num.ParseInt(args[1]); !ok || q.limit < 0 {
 			return 0, errLimitBelow
 		}
 		return 2, ""
@@ -133,13 +133,13 @@ func (q *zsetQuery) option(words [][]byte) (used int, refusal reply.Error) {
 	return 0, reply.ErrSyntax
 }
 
-func zsetAggregate(word []byte) func(a, b float64) float64 {
+func zsetAggregate(arg []byte) func(a, b float64) float64 {
 	switch {
-	case engine.IsWord(word, "SUM"):
+	case engine.IsWord(arg, "SUM"):
 		return zsetSum
-	case engine.IsWord(word, "MIN"):
+	case engine.IsWord(arg, "MIN"):
 		return zsetMin
-	case engine.IsWord(word, "MAX"):
+	case engine.IsWord(arg, "MAX"):
 		return zsetMax
 	}
 	return nil
@@ -177,16 +177,16 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 		cmd, name = t.Find("~zfew"), zfewName
 	}
 	steps := make([]saga.Step, 0, len(q.inputs)) // as t.Steps are measureSets'
-	words := make([][]byte, 0, 3*len(q.inputs))
+	args := make([][]byte, 0, 3*len(q.inputs))
 	for i := range q.inputs {
 		if q.inputs[i].repeat {
 			continue
 		}
-		from := len(words)
-		if words = append(words, name, q.inputs[i].key); few {
-			words = append(words, fewMembers)
+		from := len(args)
+		if args = append(args, name, q.inputs[i].key); few {
+			args = append(args, fewMembers)
 		}
-		steps = append(steps, saga.Step{Cmd: cmd, Args: words[from:len(words):len(words)], Key: 1})
+		steps = append(steps, saga.Step{Cmd: cmd, Args: args[from:len(args):len(args)], Key: 1})
 	}
 	t.Do(steps)
 	for i := range q.inputs {

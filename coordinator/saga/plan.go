@@ -38,8 +38,8 @@ func (p *Plan) run(t *Tx) {
 
 // OnOneKey returns the command as which a call of so many words is to run: an engine command if it
 // is on one key and does no more than that, else cmd itself.
-func (r *registry) OnOneKey(cmd *command.Info, words int) *command.Info {
-	if one := r.ones[cmd.ID]; one != nil && words == 2 {
+func (r *registry) OnOneKey(cmd *command.Info, argc int) *command.Info {
+	if one := r.ones[cmd.ID]; one != nil && argc == 2 {
 		return one
 	}
 	return cmd

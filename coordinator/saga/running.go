@@ -60,16 +60,16 @@ func (k ScriptKind) Busy() reply.Error {
 
 // FunctionCall is an FCALL that runs.
 type FunctionCall struct {
-	Name  string
-	Words [][]byte
+	Name string
+	Args [][]byte
 }
 
 // functionCall returns nil without a function.
-func functionCall(f *script.Function, words [][]byte) *FunctionCall {
+func functionCall(f *script.Function, args [][]byte) *FunctionCall {
 	if f == nil {
 		return nil
 	}
-	return &FunctionCall{f.Name, words}
+	return &FunctionCall{f.Name, args}
 }
 
 // runningScript is one of them. Its interpreter reads kill; Running.mu guards the rest.
@@ -175,7 +175,7 @@ func (r *Running) Function() (call *FunctionCall, millis int64) {
 		return nil, 0
 	}
 	s := list[0]
-	return &FunctionCall{s.call.Name, words.Clone(s.call.Words)}, max(0, r.now-s.since)
+	return &FunctionCall{s.call.Name, words.Clone(s.call.Args)}, max(0, r.now-s.since)
 }
 
 // forgetBusy is after how many milliseconds a node that says nothing more does not count as busy.

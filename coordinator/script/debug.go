@@ -160,8 +160,8 @@ func (d *debugger) converse() (aborted bool) {
 		}
 	}()
 	for {
-		words := d.console.Prompt(d.Take())
-		switch strings.ToLower(words[0]) {
+		args := d.console.Prompt(d.Take())
+		switch strings.ToLower(args[0]) {
 		case "s", "step", "n", "next":
 			d.step = true
 			return false
@@ -170,7 +170,7 @@ func (d *debugger) converse() (aborted bool) {
 		case "a", "abort":
 			return true
 		}
-		d.command(strings.ToLower(words[0]), words[1:])
+		d.command(strings.ToLower(args[0]), args[1:])
 	}
 }
 

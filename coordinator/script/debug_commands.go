@@ -182,12 +182,12 @@ func (d *debugger) setBreakpoints(args []string) {
 }
 
 func (d *debugger) redis(args []string) {
-	var words [][]byte
+	var argv [][]byte
 	for _, arg := range args {
-		words = append(words, []byte(arg))
+		argv = append(argv, []byte(arg))
 	}
 	d.step = true
-	d.Call(words, &reply.Writer{Proto: d.m.resp}, true)
+	d.Call(argv, &reply.Writer{Proto: d.m.resp}, true)
 	d.step = false
 }
 

@@ -19,7 +19,7 @@ const (
 	maxLog = 16 << 20
 	// maxShownDepth is how deep it looks into tables, and maxShownWords how many words of a command it shows.
 	maxShownDepth = 10
-	maxShownWords = 10
+	maxShownArgs  = 10
 )
 
 // Log has the lines that the debugger shows next.
@@ -79,7 +79,7 @@ func (l *Log) setMaxLen(args []string) {
 func showCall(args [][]byte) string {
 	text := []byte("<redis>")
 	for i, word := range args {
-		if i == maxShownWords {
+		if i == maxShownArgs {
 			return fmt.Sprintf("%s ... (%d more)", text, len(args)-i)
 		}
 		text = append(append(text, ' '), word...)

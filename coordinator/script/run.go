@@ -190,7 +190,7 @@ func (m *vm) finish() {
 	m.req, m.names, m.ended = nil, nil, nil
 	m.threads = nil
 	clear(m.args)
-	if cap(m.args) > keptWords {
+	if cap(m.args) > retainedArgs {
 		m.args = nil
 	}
 	if cap(m.argText) > keptBytes {

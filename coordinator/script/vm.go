@@ -42,7 +42,7 @@ type vm struct {
 	trampoline *lua.LFunction
 	panic      func(*lua.LState) // panicked
 	iterators  struct{ array, next *lua.LFunction }
-	keys, argv *words
+	keys, argv *argTable
 	last       struct { // the script of the last run
 		script *compiled
 		main   *lua.LFunction
@@ -119,7 +119,7 @@ func (m *vm) openBase() {
 	m.iterators.array = m.L.NewFunction(m.ipairsStep)
 	m.iterators.next = m.inside.RawGetString("next").(*lua.LFunction)
 	m.inside.RawSetString("_VERSION", lua.LString("Lua 5.1"))
-	m.keys, m.argv = newWords(m.L), newWords(m.L)
+	m.keys, m.argv = newArgTable(m.L), newArgTable(m.L)
 	m.inside.RawSetString("KEYS", &m.keys.table)
 	m.inside.RawSetString("ARGV", &m.argv.table)
 }

@@ -32,8 +32,8 @@ func textsOf(args [][]byte) []string {
 }
 
 func aclSetuser(s *session.Session, r *session.LocalCall) {
-	words := textsOf(r.Args[2:])
-	changeUsers(s, r, func(d *acl.Draft) error { return d.Set(words[0], words[1:]) }, (*reply.Writer).OK)
+	args := textsOf(r.Args[2:])
+	changeUsers(s, r, func(d *acl.Draft) error { return d.Set(args[0], args[1:]) }, (*reply.Writer).OK)
 }
 
 func aclDeluser(s *session.Session, r *session.LocalCall) {

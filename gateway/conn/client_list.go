@@ -213,16 +213,16 @@ const (
 	typeMaster = "master"
 )
 
-func parseType(word []byte) (string, reply.Error) {
+func parseType(arg []byte) (string, reply.Error) {
 	for _, kind := range []string{typeNormal, typePubSub, typeSlave, typeMaster} {
-		if sameWord(word, kind) {
+		if sameWord(arg, kind) {
 			return kind, ""
 		}
 	}
-	if sameWord(word, "replica") {
+	if sameWord(arg, "replica") {
 		return typeSlave, ""
 	}
-	return "", reply.Error("ERR Unknown client type '" + oneLine(word) + "'")
+	return "", reply.Error("ERR Unknown client type '" + oneLine(arg) + "'")
 }
 
 func typeOf(c *session.Session) string {
@@ -269,8 +269,8 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	number("ssub", int64(i.SubKinds[2]))
 	number("multi", int64(queued))
 	number("qbuf", int64(i.Unread+i.Arrived))
-	number("qbuf-free", int64(i.Word-i.Arrived))
-	number("argv-mem", int64(i.Words))
+	number("qbuf-free", int64(i.LargeArgSize-i.Arrived))
+	number("argv-mem", int64(i.ArgBytes))
 	number("multi-mem", int64(i.QueuedBytes))
 	number("rbs", int64(i.Unsent))
 	number("rbp", int64(i.Unsent))

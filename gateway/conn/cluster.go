@@ -102,7 +102,7 @@ const (
 	errForgetSelf       reply.Error = "ERR I tried hard but I can't forget myself..."
 )
 
-func errUnknownNode(word []byte) reply.Error { return reply.Error("ERR Unknown node " + oneLine(word)) }
+func errUnknownNode(arg []byte) reply.Error { return reply.Error("ERR Unknown node " + oneLine(arg)) }
 
 var clusterHelpLines = []string{
 	"COUNT-FAILURE-REPORTS <node-id>",

@@ -67,9 +67,9 @@ func (v *view) where(is func(*directory.Member) bool) *directory.Member {
 
 // find finds a member as people name it: by name, identity, the beginning of one,
 // or address. It is nil for what names none, or several.
-func (v *view) find(word []byte) *directory.Member {
+func (v *view) find(arg []byte) *directory.Member {
 	const shortest = 4 // digits of an identity
-	w := string(word)
+	w := string(arg)
 	var found []*directory.Member
 	for i := range v.members {
 		m := &v.members[i]

@@ -137,14 +137,14 @@ func integer(r *session.LocalCall, i int, otherwise reply.Error) (int64, bool) {
 const maxEcho = 128
 
 // badSubcommand answers arguments that a container knows nothing to do with.
-func badSubcommand(container string, word []byte) reply.Error {
+func badSubcommand(container string, arg []byte) reply.Error {
 	return reply.Error("ERR unknown subcommand or wrong number of arguments for '" +
-		oneLine(word[:min(len(word), maxEcho)]) + "'. Try " + container + " HELP.")
+		oneLine(arg[:min(len(arg), maxEcho)]) + "'. Try " + container + " HELP.")
 }
 
 // oneLine keeps a client's bytes from ending an error line early.
-func oneLine(word []byte) string {
-	out := append([]byte(nil), word...)
+func oneLine(arg []byte) string {
+	out := append([]byte(nil), arg...)
 	for i, b := range out {
 		if b == '\r' || b == '\n' {
 			out[i] = ' '

@@ -111,9 +111,9 @@ func debug(s *session.Session, r *session.LocalCall) {
 // packedThreshold is the subcommand for how large elements of lists stand alone.
 const packedThreshold = "quicklist-packed-threshold"
 
-func parseThreshold(word []byte) (n uint32, ok bool) {
+func parseThreshold(arg []byte) (n uint32, ok bool) {
 	const most = 1<<32 - 1<<20
-	size, ok := settings.ParseMemory(string(word))
+	size, ok := settings.ParseMemory(string(arg))
 	return uint32(size), ok && size <= most
 }
 
@@ -128,8 +128,8 @@ func runProgram(s *session.Session, r *session.LocalCall, name string) {
 }
 
 // isSwitch tells whether a subcommand turns something on or off, on all nodes.
-func isSwitch(word []byte) bool {
-	return sameWord(word, "set-active-expire") || sameWord(word, "pause-cron") || sameWord(word, "set-disable-deny-scripts")
+func isSwitch(arg []byte) bool {
+	return sameWord(arg, "set-active-expire") || sameWord(arg, "pause-cron") || sameWord(arg, "set-disable-deny-scripts")
 }
 
 func debugReload(s *session.Session, r *session.LocalCall) {

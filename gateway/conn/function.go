@@ -148,9 +148,9 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		} else {
 			w.Map(3)
 			writeTexts(w, "name", call.Name, "command")
-			w.Array(len(call.Words))
-			for _, word := range call.Words {
-				w.Bulk(word)
+			w.Array(len(call.Args))
+			for _, arg := range call.Args {
+				w.Bulk(arg)
 			}
 			w.BulkString("duration_ms")
 			w.Int(millis)
@@ -173,11 +173,11 @@ func functionStatsHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 		w.Array(0)
 		return
 	}
-	w.Array(2 + len(call.Words))
+	w.Array(2 + len(call.Args))
 	w.Int(millis)
 	w.BulkString(call.Name)
-	for _, word := range call.Words {
-		w.Bulk(word)
+	for _, arg := range call.Args {
+		w.Bulk(arg)
 	}
 }
 
@@ -192,7 +192,7 @@ func readFunctionCall(response []byte) (call *saga.FunctionCall, millis int64) {
 		case call == nil:
 			call = &saga.FunctionCall{Name: string(v.Bulk)}
 		default:
-			call.Words = append(call.Words, v.Bulk)
+			call.Args = append(call.Args, v.Bulk)
 		}
 	})
 	return call, millis

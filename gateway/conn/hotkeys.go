@@ -200,8 +200,8 @@ func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
 	if !ok || n < 1 || n > int64(len(args)-2) {
 		return nil, "ERR METRICS count does not match number of metric types provided"
 	}
-	for _, word := range args[2 : 2+n] {
-		if sameWord(word, "cpu") {
+	for _, arg := range args[2 : 2+n] {
+		if sameWord(arg, "cpu") {
 			return args[2+n:], ""
 		}
 	}

@@ -163,13 +163,13 @@ func infoWith(s *session.Session, r *session.LocalCall, a session.Answers) {
 		r.Out.Verbatim("txt", w.out)
 		return
 	}
-	cmd, words := s.Server.Env.Find(reportName(s, wantsTotals(r.Args))), append([][]byte{nil, addTotals(a).encode()}, r.Args[1:]...)
+	cmd, args := s.Server.Env.Find(reportName(s, wantsTotals(r.Args))), append([][]byte{nil, addTotals(a).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
-		r.Tx.Then(cmd, words)
+		r.Tx.Then(cmd, args)
 		return
 	}
 	s.FlushStats()
-	r.Delegate(s, &saga.Call{Cmd: cmd, Args: words, DB: *r.DB})
+	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
 // reportName returns the program that can ask the shards that are there.
@@ -238,7 +238,7 @@ func showInfo(t *saga.Tx) {
 	if w.portStats = w.all; w.port.Cluster {
 		w.portStats = w.own
 	}
-	if string(t.Args[0]) == statsWord {
+	if string(t.Args[0]) == memoryStatsArg {
 		w.memoryStats(t.Out)
 		return
 	}

@@ -79,8 +79,8 @@ func (t totals) encode() (out []byte) {
 	return out
 }
 
-func readTotals(word []byte) (t totals) {
-	for i, field := range strings.Fields(string(word)) {
+func readTotals(arg []byte) (t totals) {
+	for i, field := range strings.Fields(string(arg)) {
 		t[i] = numberOf([]byte(field))
 	}
 	return t

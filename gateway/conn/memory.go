@@ -30,15 +30,15 @@ func (w *report) memory() memory {
 func (m *memory) active(w *report) int64 { return m.used - w.own.Used + w.own.Resident }
 
 // statsWord in place of a key tells the programs of INFO that MEMORY STATS is wanted.
-const statsWord = "stats"
+const memoryStatsArg = "stats"
 
 func memoryStats(s *session.Session, r *session.LocalCall) {
-	cmd, words := s.Server.Env.Find(reportName(s, false)), [][]byte{[]byte(statsWord), totals{}.encode()}
+	cmd, args := s.Server.Env.Find(reportName(s, false)), [][]byte{[]byte(memoryStatsArg), totals{}.encode()}
 	if r.Tx != nil {
-		r.Tx.Then(cmd, words)
+		r.Tx.Then(cmd, args)
 		return
 	}
-	r.Delegate(s, &saga.Call{Cmd: cmd, Args: words, DB: *r.DB})
+	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
 // memoryStats has Redis's fields; what Troupe does not have takes nothing.

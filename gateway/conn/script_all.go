@@ -210,7 +210,7 @@ func errSilent(names, so string) reply.Error {
 }
 
 // numberOf reads an id that was checked before.
-func numberOf(word []byte) int64 {
-	n, _ := num.ParseInt(word)
+func numberOf(arg []byte) int64 {
+	n, _ := num.ParseInt(arg)
 	return n
 }

@@ -45,7 +45,7 @@ type debugger struct {
 
 // debugTurn is a command of the client.
 type debugTurn struct {
-	words  []string
+	args   []string
 	submit func(*saga.Call, func()) // see session.Aside
 	done   func(any)                // takes a debugReply
 }
@@ -77,8 +77,8 @@ func (d *debugger) Take(s *session.Session, r *session.LocalCall) {
 			go d.run(&saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}})
 			return
 		}
-		for _, word := range r.Args {
-			turn.words = append(turn.words, string(word))
+		for _, arg := range r.Args {
+			turn.args = append(turn.args, string(arg))
 		}
 		d.turns <- turn
 	}, func(r *session.LocalCall, v any) {
@@ -122,5 +122,5 @@ func (d *debugger) Prompt(lines []string) []string {
 	if d.turn, there = <-d.turns; !there {
 		panic(script.Abort{Reason: errDebuggerGone})
 	}
-	return d.turn.words
+	return d.turn.args
 }

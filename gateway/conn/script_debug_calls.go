@@ -59,8 +59,8 @@ type debuggedCall struct {
 func (c *debuggedCall) size() int {
 	const overhead = 32
 	n := overhead + len(c.out.Buf)
-	for _, word := range c.args {
-		n += overhead + len(word)
+	for _, arg := range c.args {
+		n += overhead + len(arg)
 	}
 	return n
 }

@@ -56,30 +56,30 @@ var sentinelHelpLines = []string{
 
 func sentinel(s *session.Session, r *session.LocalCall) {
 	v, bare, named := viewOf(s), len(r.Args) == 2, len(r.Args) == 3
-	switch word := strings.ToLower(string(r.Args[1])); {
-	case bare && word == "help":
+	switch arg := strings.ToLower(string(r.Args[1])); {
+	case bare && arg == "help":
 		help(r, sentinelHelpLines)
-	case bare && word == "myid":
+	case bare && arg == "myid":
 		r.Out.BulkString(v.me.ID)
-	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, word):
+	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, arg):
 		r.Out.Error(s.Server.Suggest(errNoSentinel))
-	case word == "failover":
+	case arg == "failover":
 		r.Out.Error(s.Server.Suggest(errNoFailover))
 	case s.Server.Fenced():
 		r.Out.Error(errNoQuorum)
-	case named && word == "get-master-addr-by-name":
+	case named && arg == "get-master-addr-by-name":
 		r.Out.Array(2)
 		writeTexts(r.Out, hostOf(s, v.me), strconv.Itoa(portOf(s, v.me)))
-	case named && word == "master":
+	case named && arg == "master":
 		v.writeMaster(s, r.Out, string(r.Args[2]))
-	case bare && word == "masters":
+	case bare && arg == "masters":
 		r.Out.Array(1)
 		v.writeMaster(s, r.Out, s.Server.Config.Value("sentinel-master-name"))
-	case named && (word == "replicas" || word == "slaves"):
+	case named && (arg == "replicas" || arg == "slaves"):
 		r.Out.Array(0)
-	case named && word == "sentinels":
+	case named && arg == "sentinels":
 		v.writeSentinels(s, r.Out)
-	case named && word == "ckquorum":
+	case named && arg == "ckquorum":
 		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", 1+len(s.Server.Others())))
 	default:
 		r.Out.Error(badSubcommand("SENTINEL", r.Args[1]))

@@ -145,10 +145,10 @@ func writeSlow(w *reply.Writer, c *session.SlowCommand) {
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
 	w.Int(c.Took)
-	shown := c.Args.Words()
+	shown := c.Args.Args()
 	w.Array(len(shown))
-	for _, word := range shown {
-		w.Bulk(word)
+	for _, arg := range shown {
+		w.Bulk(arg)
 	}
 	w.BulkString(c.Client)
 	w.BulkString(c.Name)
@@ -166,18 +166,18 @@ func slowlogGetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	list := srv.Calls.Slow.Latest(n)
 	values := 0
 	for i := range list {
-		values += slowFields + len(list[i].Args.Words())
+		values += slowFields + len(list[i].Args.Args())
 	}
 	w.Array(values)
 	for i := range list {
-		c, shown := &list[i], list[i].Args.Words()
+		c, shown := &list[i], list[i].Args.Args()
 		for _, n := range []int64{int64(c.ID), c.Began, c.Took, int64(len(shown))} {
 			w.Int(n)
 		}
 		w.BulkString(c.Client)
 		w.BulkString(c.Name)
-		for _, word := range shown {
-			w.Bulk(word)
+		for _, arg := range shown {
+			w.Bulk(arg)
 		}
 	}
 }
@@ -191,11 +191,11 @@ func readSlow(response []byte) (list []session.SlowCommand) {
 			ID: uint64(values[0].Int), Began: values[1].Int, Took: values[2].Int,
 			Client: string(values[4].Bulk), Name: string(values[5].Bulk),
 		}
-		words := values[slowFields:][:values[3].Int]
-		for i := range words {
-			c.Args = c.Args.Add(words[i].Bulk)
+		args := values[slowFields:][:values[3].Int]
+		for i := range args {
+			c.Args = c.Args.Add(args[i].Bulk)
 		}
-		list, values = append(list, c), values[slowFields+len(words):]
+		list, values = append(list, c), values[slowFields+len(args):]
 	}
 	return list
 }

@@ -82,14 +82,14 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 	w.since, ok = num.ParseInt(args[3])
 	w.until = math.MaxInt64
 	for i := 4; ok && i < len(args); i++ {
-		switch word := strings.ToLower(string(args[i])); {
-		case word == "commands":
+		switch arg := strings.ToLower(string(args[i])); {
+		case arg == "commands":
 			w.commands = true
-		case word == "log":
+		case arg == "log":
 			w.log = true
-		case word == "names":
+		case arg == "names":
 			w.names = true
-		case word == "until" && i+1 < len(args):
+		case arg == "until" && i+1 < len(args):
 			i++
 			w.until, ok = num.ParseInt(args[i])
 		default:

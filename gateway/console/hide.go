@@ -94,8 +94,8 @@ func hideInReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value
 	case "scan":
 		v.Elems[1].Elems = readable(u, v.Elems[1].Elems, name)
 	case "slowlog|get":
-		const words = 3 // their place in an entry
-		v.Elems = slices.DeleteFunc(v.Elems, func(e wire.Value) bool { return !readsOwnKeys(u, table, e.Elems[words].Elems) })
+		const argsIndex = 3 // their place in an entry
+		v.Elems = slices.DeleteFunc(v.Elems, func(e wire.Value) bool { return !readsOwnKeys(u, table, e.Elems[argsIndex].Elems) })
 	}
 }
 

@@ -143,14 +143,14 @@ func (w *watcher) cutOff() (nodes []directory.Number) {
 }
 
 // words are those of TROUPE FIGURES.
-func (w *watcher) words(step, since int64) [][]byte {
+func (w *watcher) statsArgs(step, since int64) [][]byte {
 	return [][]byte{[]byte("troupe"), []byte("figures"), fmt.Append(nil, step), fmt.Append(nil, since)}
 }
 
 // askAll asks each node that does not owe an answer.
 func (w *watcher) askAll(now time.Time) {
-	words := w.words(1, now.Unix()-lookBack)
-	w.take(conn.NodeStats(w.srv, words))
+	args := w.statsArgs(1, now.Unix()-lookBack)
+	w.take(conn.NodeStats(w.srv, args))
 	for _, n := range w.srv.Others() {
 		w.mu.Lock()
 		asked := w.asked[n]
@@ -159,7 +159,7 @@ func (w *watcher) askAll(now time.Time) {
 		if asked {
 			continue
 		}
-		w.srv.Ask([]directory.Number{n}, w.ask, words, nil, func(a session.Answers) {
+		w.srv.Ask([]directory.Number{n}, w.ask, args, nil, func(a session.Answers) {
 			eachNode(a, w.take)
 			w.mu.Lock()
 			delete(w.asked, n)
@@ -224,13 +224,13 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []figures.Node {
 	ctx, cancel := context.WithTimeout(ctx, writeWait/2)
 	defer cancel()
-	words := w.words(step, since)
+	args := w.statsArgs(step, since)
 	for _, word := range more {
-		words = append(words, []byte(word))
+		args = append(args, []byte(word))
 	}
-	all := []figures.Node{*conn.NodeStats(w.srv, words)}
+	all := []figures.Node{*conn.NodeStats(w.srv, args)}
 	responses := make(chan session.Answers, 1)
-	w.srv.Ask(w.srv.Others(), w.ask, words, nil, func(a session.Answers) { responses <- a })
+	w.srv.Ask(w.srv.Others(), w.ask, args, nil, func(a session.Answers) { responses <- a })
 	select {
 	case a := <-responses:
 		eachNode(a, func(f *figures.Node) { all = append(all, *f) })

@@ -127,10 +127,10 @@ type broken struct {
 
 func (b broken) Error() string { return fmt.Sprintf("the link to %s has broken (%v)", b.addr, b.why) }
 
-func (s *server) send(words ...string) error {
+func (s *server) send(args ...string) error {
 	var w reply.Writer
-	w.Array(len(words))
-	for _, word := range words {
+	w.Array(len(args))
+	for _, word := range args {
 		w.BulkString(word)
 	}
 	if _, err := s.socket.Write(w.Buf); err != nil {
@@ -140,12 +140,12 @@ func (s *server) send(words ...string) error {
 }
 
 // do sends a command and returns the last text of its reply. An error reply is wrapped as a reply.Error.
-func (s *server) do(words ...string) (text string, err error) {
-	if err = s.send(words...); err == nil {
+func (s *server) do(args ...string) (text string, err error) {
+	if err = s.send(args...); err == nil {
 		err = readReply(s.in, &text)
 	}
 	if err != nil && !errors.As(err, &broken{}) {
-		err = fmt.Errorf("%s answers %s with: %w", s.addr, words[0], err)
+		err = fmt.Errorf("%s answers %s with: %w", s.addr, args[0], err)
 	}
 	return text, err
 }

@@ -181,12 +181,12 @@ func TestHalfClosedPeer(t *testing.T) {
 // The list of words of a large command is not kept, nor what the words of any name.
 func TestWordsAreNotKept(t *testing.T) {
 	s := &serving{}
-	s.request.Args = make([][]byte, keptWords+1)
+	s.request.Args = make([][]byte, maxRetainedArgs+1)
 	s.rest()
 	if s.request.Args != nil {
 		t.Error("a long list is kept")
 	}
-	s.request.Args = append(make([][]byte, 0, keptWords), []byte("large"))[:0]
+	s.request.Args = append(make([][]byte, 0, maxRetainedArgs), []byte("large"))[:0]
 	s.rest()
 	if s.request.Args == nil || s.request.Args[:1][0] != nil {
 		t.Error("a short list is not kept empty")

@@ -48,11 +48,11 @@ func (l *largeFrame) end() {
 
 // offer lets a shard take over a word that makes up most of the frame. Smaller words are copied, because a value keeps
 // its whole extent alive while only its own length counts toward maxmemory.
-func (l *largeFrame) offer(words [][]byte) {
+func (l *largeFrame) offer(args [][]byte) {
 	if l.extent == nil {
 		return
 	}
-	for _, w := range words {
+	for _, w := range args {
 		if len(w) >= len(l.extent.Room())/4*3 {
 			l.extent.Offer(w[:len(w):len(w)])
 		}

@@ -300,13 +300,13 @@ func key(index, which int) string {
 }
 
 // request makes a request as a session does.
-func (n *node) request(epoch uint64, words ...string) *wire.Request {
-	return request(n.node.Table, epoch, words...)
+func (n *node) request(epoch uint64, args ...string) *wire.Request {
+	return request(n.node.Table, epoch, args...)
 }
 
-func request(table *command.Table, epoch uint64, words ...string) *wire.Request {
-	r := &wire.Request{Cmd: table.Lookup([]byte(words[0])), Proto: 2, Epoch: epoch}
-	for _, w := range words {
+func request(table *command.Table, epoch uint64, args ...string) *wire.Request {
+	r := &wire.Request{Cmd: table.Lookup([]byte(args[0])), Proto: 2, Epoch: epoch}
+	for _, w := range args {
 		r.Args = append(r.Args, []byte(w))
 	}
 	r.Slot = slot.Of(r.Args[r.Cmd.KeyPos])
@@ -359,10 +359,10 @@ func (n *node) forward(to directory.Number, a *asking, ticket uint64, r *wire.Re
 }
 
 // do forwards one command and returns what comes of it.
-func (n *node) do(to directory.Number, words ...string) outcome {
+func (n *node) do(to directory.Number, args ...string) outcome {
 	n.t.Helper()
 	a := newAsking(n.t)
-	if !n.forward(to, a, 1, n.request(5, words...)) {
+	if !n.forward(to, a, 1, n.request(5, args...)) {
 		return outcome{what: "not sent"}
 	}
 	return a.next()

@@ -290,14 +290,14 @@ func (n *Net) Served() uint64 { return n.served.Load() }
 
 // forget drops a request's words. It keeps their list for the next request, unless that is large.
 func forget(r *wire.Request) {
-	if cap(r.Args) > keptWords {
+	if cap(r.Args) > maxRetainedArgs {
 		r.Args = nil
 	}
 	clear(r.Args[:cap(r.Args)])
 }
 
 // keptWords is the longest list of words that is kept.
-const keptWords = 64
+const maxRetainedArgs = 64
 
 // post sends a request to its shard as a message that owns its memory.
 func (s *serving) post(h *shard.Handle, f *frame) {

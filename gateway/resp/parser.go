@@ -125,9 +125,9 @@ func (p *Parser) Attach(bulk []byte) {
 	p.left--
 }
 
-func (p *Parser) attach(word []byte) {
-	p.apart = append(p.apart, word)
-	p.apartSize += int64(len(word))
+func (p *Parser) attach(arg []byte) {
+	p.apart = append(p.apart, arg)
+	p.apartSize += int64(len(arg))
 }
 
 // forget drops the words of a command that has a detached bulk.

@@ -23,9 +23,9 @@ var busySpec = command.Spec{
 }
 
 func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
-	cmd, d, word := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
+	cmd, d, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
 	others := slices.DeleteFunc(srv.Others(), func(n directory.Number) bool { return d.Lacks(n, cmd.Number) })
-	srv.Ask(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(word)}, nil, func(Answers) {})
+	srv.Ask(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil, func(Answers) {})
 }
 
 func busyHere(srv *Server, args [][]byte, w *reply.Writer) {

@@ -27,7 +27,7 @@ func (i *ClientInfo) Bytes() int64 {
 		}
 	}
 	queue := i.QueuedBytes + i.QueuedArgs*queuedArgBytes
-	return int64(i.Unread + i.Unsent + queue + i.Words + i.Word + entries*entryBytes + names)
+	return int64(i.Unread + i.Unsent + queue + i.ArgBytes + i.LargeArgSize + entries*entryBytes + names)
 }
 
 // limitedBytes returns the bytes that count toward maxmemory-clients if the client has this much unsent output. Links to
@@ -42,7 +42,7 @@ func (i *ClientInfo) limitedBytes(unsent int) int64 {
 // weigh counts the session's memory at the end of its turn, and evicts clients if together they use too much.
 func (s *Session) accountMemory() {
 	i := &s.public.info // Only this goroutine changes it.
-	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.Word)
+	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.LargeArgSize)
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
 	}
@@ -75,7 +75,7 @@ func (srv *Server) evictClients(weighed *Session, weight int64) {
 		c := candidate{s, weight}
 		if s != weighed {
 			c.bytes = i.limitedBytes(i.Unsent)
-			s.setMemoryUsage(c.bytes - int64(i.Word))
+			s.setMemoryUsage(c.bytes - int64(i.LargeArgSize))
 		}
 		if all += c.bytes; !i.NoEvict && c.bytes > 0 {
 			candidates = append(candidates, c)

@@ -37,7 +37,7 @@ const (
 	// tellEvery is how often a loop tells.
 	tellEvery = 100 * time.Millisecond
 	// largeWord is from which size on a shard may have taken over a word.
-	largeWord = 1 << 10
+	largeArgBytes = 1 << 10
 )
 
 // pick notes a quick command, and chooses the next.
@@ -55,12 +55,12 @@ func (h *hotKeys) note(info *command.Info, args [][]byte, took time.Duration) {
 
 func (h *hotKeys) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
 	at := info.KeyPos
-	if at <= 0 && len(args) <= quickWords { // of several keys one stands for all, by chance
+	if at <= 0 && len(args) <= maxFastArgs { // of several keys one stands for all, by chance
 		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
 			h.keys, at = keys, keys[rand.IntN(len(keys))].Pos
 		}
 	}
-	if at > 0 && at < len(args) && len(args[at]) < largeWord {
+	if at > 0 && at < len(args) && len(args[at]) < largeArgBytes {
 		h.names = append(h.names, args[at]...)
 		h.samples = append(h.samples, keySample{len(h.names), info.ID, took, calls})
 	}

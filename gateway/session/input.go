@@ -9,16 +9,16 @@ import (
 // input reads a client's commands. It reads their large words into extents of their own, which
 // shards take over as values.
 type input struct {
-	parser   resp.Parser
-	limits   resp.Limits
-	settings *Limits           // what limits was made of
-	word     netloop.LargeRead // the large word that is being read
-	extents  []*data.Extent    // of the large words of the command in progress
-	words    int               // their bytes
-	size     int               // bytes that the session got in this turn
-	parsed   [][]byte          // a command with large words that has waited for that, nil: none
-	held     bool              // a command waits for the end of CLIENT PAUSE
-	seen     int64             // when the last input came, Unix milliseconds
+	parser        resp.Parser
+	limits        resp.Limits
+	settings      *Limits           // what limits was made of
+	largeArg      netloop.LargeRead // the large word that is being read
+	extents       []*data.Extent    // of the large words of the command in progress
+	largeArgBytes int               // their bytes
+	size          int               // bytes that the session got in this turn
+	parsed        [][]byte          // a command with large words that has waited for that, nil: none
+	held          bool              // a command waits for the end of CLIENT PAUSE
+	seen          int64             // when the last input came, Unix milliseconds
 }
 
 // refresh applies settings that have changed.
@@ -43,18 +43,18 @@ func (in *input) begin(c *netloop.Conn, w *worker, rest []byte) (consumed int) {
 		return 0
 	}
 	w.netIn -= uint64(len(begin)) // received counts them, and so does the caller
-	in.word.Begin(c, begin, size+wordTrailer, &w.srv.Stats.Arriving)
+	in.largeArg.Begin(c, begin, size+wordTrailer, &w.srv.Stats.Arriving)
 	return len(rest)
 }
 
 // received gives the parser the large word. It is false if some of it has not arrived yet.
 func (in *input) received(c *netloop.Conn, w *worker) bool {
-	if !in.word.Whole(c) {
+	if !in.largeArg.Whole(c) {
 		return false
 	}
-	e, all := in.word.Take()
+	e, all := in.largeArg.Take()
 	in.extents = append(in.extents, e)
-	in.words += len(all)
+	in.largeArgBytes += len(all)
 	w.netIn += uint64(len(all))
 	n := len(all) - wordTrailer
 	in.parser.Attach(e.Offer(all[:n:n]))
@@ -63,10 +63,10 @@ func (in *input) received(c *netloop.Conn, w *worker) bool {
 
 // end releases the large words of a command that has run, or whose client has gone.
 func (in *input) end() {
-	in.word.Drop()
+	in.largeArg.Drop()
 	for _, e := range in.extents {
 		e.Withdraw()
 	}
 	clear(in.extents)
-	in.extents, in.words = in.extents[:0], 0
+	in.extents, in.largeArgBytes = in.extents[:0], 0
 }

@@ -34,8 +34,8 @@ func TestKeySet(t *testing.T) {
 				t.Fatalf("after %d keys and clear, %d is found", keys, i)
 			}
 		}
-		for _, word := range b.bits {
-			if word != 0 {
+		for _, arg := range b.bits {
+			if arg != 0 {
 				t.Fatalf("after %d keys and clear a bit is left", keys)
 			}
 		}

@@ -88,7 +88,7 @@ func (srv *Server) recountClientMemory() {
 	unread, unsent := 0, 0
 	for _, s := range srv.clients {
 		info := s.Info()
-		s.setMemoryUsage(info.limitedBytes(info.Unsent) - int64(info.Word))
+		s.setMemoryUsage(info.limitedBytes(info.Unsent) - int64(info.LargeArgSize))
 		unread, unsent = max(unread, info.Unread), max(unsent, info.Unsent)
 	}
 	srv.Samples.unread.Store(int64(unread))

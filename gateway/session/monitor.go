@@ -28,7 +28,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 	s.feedMonitors(s.DB, shown)
 }
 
-func (s *Session) feedMonitors(db int, words [][]byte) { s.Server.Hub.Show(s, db, words) }
+func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.Show(s, db, args) }
 
 // showQueue shows the commands of a transaction, each with the database that it is for.
 func (s *Session) monitorQueue(queue []saga.Queued, db int) {

@@ -26,19 +26,19 @@ type transaction struct {
 type queue struct {
 	commands []saga.Queued
 	failed   bool       // one was refused: EXEC will be too
-	words    words.List // of commands
+	args     words.List // of commands
 }
 
 // add queues a command.
 func (q *queue) add(info *command.Info, args [][]byte) {
-	q.commands = append(q.commands, saga.Queued{Cmd: info, Args: q.words.Clone(args)})
+	q.commands = append(q.commands, saga.Queued{Cmd: info, Args: q.args.Clone(args)})
 }
 
 // keptQueue and keptWords are the most commands and bytes of a transaction whose memory the loop
 // keeps for the next one.
 const (
-	keptQueue = 64
-	keptWords = 16 << 10
+	keptQueue         = 64
+	maxReusedArgBytes = 16 << 10
 )
 
 // newQueue returns an empty queue.
@@ -53,12 +53,12 @@ func (w *worker) newQueue() *queue {
 
 // recycle keeps the memory of a queue that nobody reads any more.
 func (w *worker) recycle(q *queue) {
-	if len(q.commands) > keptQueue || q.words.Size() > keptWords {
+	if len(q.commands) > keptQueue || q.args.Size() > maxReusedArgBytes {
 		return
 	}
 	clear(q.commands)
 	q.commands, q.failed = q.commands[:0], false
-	q.words.Reset()
+	q.args.Reset()
 	w.queue = q
 }
 

@@ -14,7 +14,7 @@ import (
 type prefetched struct {
 	list  [shard.MaxPrefetch - 1]upcoming
 	at, n int // list[at:n] are to be run
-	words [][]byte
+	args  [][]byte
 	most  int // words there were at a time since forget
 	keys  shard.Prefetcher
 }
@@ -26,10 +26,10 @@ type upcoming struct {
 
 const (
 	// keptPrefetchWords is the most words whose memory is kept between turns.
-	keptPrefetchWords = 4096
+	maxReusedPrefetchArgs = 4096
 	// maxPrefetchWords is how many words may be parsed before the first command runs. Lookups are only a small part of the
 	// time of commands with more words.
-	maxPrefetchWords = 512
+	maxPrefetchArgs = 512
 )
 
 // end forgets the commands that have not run: they are parsed again from the input.
@@ -44,9 +44,9 @@ func (a *prefetched) end() {
 
 // forget drops the words, whose memory the input owns.
 func (a *prefetched) forget() {
-	clear(a.words[:min(a.most, cap(a.words))])
-	if a.most = 0; cap(a.words) > keptPrefetchWords {
-		a.words = nil
+	clear(a.args[:min(a.most, cap(a.args))])
+	if a.most = 0; cap(a.args) > maxReusedPrefetchArgs {
+		a.args = nil
 	}
 }
 
@@ -73,15 +73,15 @@ func (s *Session) next(in []byte) (args [][]byte, n int, err *resp.ProtocolError
 
 // read parses the commands on one key that in begins with.
 func (a *prefetched) read(s *Session, in []byte) {
-	a.at, a.n, a.words = 0, 0, a.words[:0]
-	for a.n < len(a.list) && len(a.words) < maxPrefetchWords {
-		words, size := resp.Whole(a.words, in, &s.input.limits)
+	a.at, a.n, a.args = 0, 0, a.args[:0]
+	for a.n < len(a.list) && len(a.args) < maxPrefetchArgs {
+		words, size := resp.Whole(a.args, in, &s.input.limits)
 		a.most = max(a.most, len(words))
-		args := words[len(a.words):len(words):len(words)]
+		args := words[len(a.args):len(words):len(words)]
 		if size == 0 || !a.add(s.Server.Env, s.DB, args) {
 			break
 		}
-		a.words = words
+		a.args = words
 		a.list[a.n] = upcoming{args, size}
 		a.n++
 		in = in[size:]
@@ -117,10 +117,10 @@ func (srv *Server) Arrived(w any, list []netloop.Arrival) {
 		if !ok || s.tx.queue != nil {
 			continue // a stream of another node, which prepares for its own, or a transaction
 		}
-		words, size := resp.Whole(a.words[:0], list[i].In, &s.input.limits)
-		a.most = max(a.most, len(words))
-		if a.words = words[:0]; size > 0 {
-			a.add(srv.Env, s.DB, words)
+		args, size := resp.Whole(a.args[:0], list[i].In, &s.input.limits)
+		a.most = max(a.most, len(args))
+		if a.args = args[:0]; size > 0 {
+			a.add(srv.Env, s.DB, args)
 		}
 	}
 	a.forget()

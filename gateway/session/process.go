@@ -29,7 +29,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 		s.Conn.Close()
 		return 0
 	}
-	if s.input.word.Active() && !s.input.received(s.Conn, s.w) {
+	if s.input.largeArg.Active() && !s.input.received(s.Conn, s.w) {
 		return 0
 	}
 	for done := false; !done; {

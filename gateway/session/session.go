@@ -80,10 +80,10 @@ type ClientInfo struct {
 	Unread, Unsent int
 	// Words is the bytes of the large words of an unfinished command that are whole. Word is those of the one that is being
 	// read, and Arrived how many of these have come.
-	Words, Word, Arrived int
-	Watches, WatchBytes  int   // the number of watched keys, and the total length of their names
-	Seen                 int64 // when its last input came, Unix milliseconds
-	authStart            int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
+	ArgBytes, LargeArgSize, Arrived int
+	Watches, WatchBytes             int   // the number of watched keys, and the total length of their names
+	Seen                            int64 // when its last input came, Unix milliseconds
+	authStart                       int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
 }
 
 func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
@@ -133,7 +133,7 @@ func (s *Session) Info() ClientInfo {
 	s.public.mu.Lock()
 	defer s.public.mu.Unlock()
 	info := s.public.info
-	info.Unsent, info.Arrived = int(s.Conn.Unsent()), min(int(s.Conn.Arrived()), info.Word)
+	info.Unsent, info.Arrived = int(s.Conn.Unsent()), min(int(s.Conn.Arrived()), info.LargeArgSize)
 	return info
 }
 
@@ -153,7 +153,7 @@ func (s *Session) SetLibrary(version bool, value string) {
 func (s *Session) Publish(input int) {
 	queued, queuedBytes, queuedArgs := -1, 0, 0
 	if q := s.tx.queue; q != nil {
-		queued, queuedBytes, queuedArgs = len(q.commands), q.words.Size(), q.words.Len()
+		queued, queuedBytes, queuedArgs = len(q.commands), q.args.Size(), q.args.Len()
 	}
 	name := "NULL"
 	if s.last != nil {
@@ -165,7 +165,7 @@ func (s *Session) Publish(input int) {
 	i.ConnSettings, i.Command, i.Queued, i.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
 	i.Blocked, i.Proto, i.Seen = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.seen
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
-	i.Words, i.Word, i.Watches = s.input.words, s.input.word.Size(), len(s.tx.watches)
+	i.ArgBytes, i.LargeArgSize, i.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
 	i.QueuedArgs = queuedArgs
 	if i.WatchBytes = 0; i.Watches > 0 {
 		i.WatchBytes = s.tx.watchBytes

@@ -30,7 +30,7 @@ const (
 	// fineMicros: who asks for less wants to see quick commands, too, and pays for it.
 	fineMicros = 1000
 	// quickWords is how many words a quick command has at most.
-	quickWords = 64
+	maxFastArgs = 64
 )
 
 // quick tells whether a command's time does not depend on how large its value is.
@@ -40,7 +40,7 @@ func quick(info *command.Info) bool {
 
 // timesAll tells whether each call of a command with so many words is timed.
 func (l *SlowLimits) timesAll(quick bool, args int) bool {
-	return l.timed() && (!quick || args > quickWords || l.Micros >= 0 && l.Micros < fineMicros)
+	return l.timed() && (!quick || args > maxFastArgs || l.Micros >= 0 && l.Micros < fineMicros)
 }
 
 func (l *SlowLimits) timed() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
@@ -187,8 +187,8 @@ func (l *SlowLog) Reset() {
 
 // What an entry shows of a command, as in Redis.
 const (
-	loggedWords = 32
-	loggedBytes = 128 // of each
+	maxLoggedArgs = 32
+	loggedBytes   = 128 // of each
 )
 
 // secrets are the words behind which passwords stand, and how many.
@@ -203,15 +203,15 @@ var secrets = map[string]map[string]int{
 
 // logged appends a command's words as the log shows them: shortened, and without passwords.
 func logged(to words.Packed, info *command.Info, args [][]byte) words.Packed {
-	for i, word := range redacted(info, args[:min(len(args), loggedWords)]) {
+	for i, arg := range redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
-		case i == loggedWords-1 && len(args) > loggedWords:
+		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
 			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
-		case len(word) > loggedBytes:
+		case len(arg) > loggedBytes:
 			var more [32]byte
-			to = to.Add(word[:loggedBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(word)-loggedBytes), 10), []byte(" more bytes)"))
+			to = to.Add(arg[:loggedBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(arg)-loggedBytes), 10), []byte(" more bytes)"))
 		default:
-			to = to.Add(word)
+			to = to.Add(arg)
 		}
 	}
 	return to
@@ -224,8 +224,8 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 		return args
 	}
 	shown := slices.Clone(args)
-	for i, word := range shown {
-		for at := range min(behind[strings.ToLower(string(word))], len(shown)-i-1) {
+	for i, arg := range shown {
+		for at := range min(behind[strings.ToLower(string(arg))], len(shown)-i-1) {
 			shown[i+1+at] = []byte("(redacted)")
 		}
 	}
@@ -239,11 +239,11 @@ func (q *queue) logged(to words.Packed) words.Packed {
 	}
 	var few [8][]byte
 	all := append(few[:0], []byte("EXEC"))
-	for i := range q.commands[:min(len(q.commands), loggedWords)] {
+	for i := range q.commands[:min(len(q.commands), maxLoggedArgs)] {
 		c := &q.commands[i]
 		all = append(all, spaced(logged(to[len(to):], c.Cmd, c.Args))) // in memory that is free until the end
 	}
-	for range len(q.commands) - loggedWords {
+	for range len(q.commands) - maxLoggedArgs {
 		all = append(all, nil) // only their number is shown
 	}
 	return logged(to, &command.Info{}, all)
@@ -252,9 +252,9 @@ func (q *queue) logged(to words.Packed) words.Packed {
 // spaced returns words with spaces between them.
 func spaced(shown words.Packed) []byte {
 	text := make([]byte, 0, len(shown))
-	for word := []byte(nil); len(shown) > 0; {
-		word, shown = shown.Next()
-		text = append(append(text, word...), ' ')
+	for arg := []byte(nil); len(shown) > 0; {
+		arg, shown = shown.Next()
+		text = append(append(text, arg...), ' ')
 	}
 	return text[:len(text)-1]
 }

@@ -61,21 +61,21 @@ func (r *Spec) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate)
 
 // AdmitsArity tells whether a command of this row may have words words, its
 // own name (and its container's) included.
-func (r *Spec) AdmitsArity(words int) bool {
+func (r *Spec) AdmitsArity(argc int) bool {
 	if r.Arity >= 0 {
-		return words == r.Arity
+		return argc == r.Arity
 	}
-	return words >= -r.Arity
+	return argc >= -r.Arity
 }
 
 // NamesTime tells whether words may name a time of day, as EXPIREAT and SET with EXAT do. list
 // are a command's documented arguments.
-func NamesTime(list []Arg, words [][]byte) bool {
+func NamesTime(list []Arg, args [][]byte) bool {
 	for i := range list {
 		a := &list[i]
-		if a.Type == ArgUnixTime && (a.Token == "" || slices.ContainsFunc(words, func(w []byte) bool {
+		if a.Type == ArgUnixTime && (a.Token == "" || slices.ContainsFunc(args, func(w []byte) bool {
 			return len(w) == len(a.Token) && strings.EqualFold(string(w), a.Token)
-		})) || NamesTime(a.Args, words) {
+		})) || NamesTime(a.Args, args) {
 			return true
 		}
 	}

@@ -34,14 +34,14 @@ func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 	}
 }
 
-func listFilter(words [][]byte) (admits func(*Info) bool, ok bool) {
-	if len(words) == 0 {
+func listFilter(args [][]byte) (admits func(*Info) bool, ok bool) {
+	if len(args) == 0 {
 		return func(*Info) bool { return true }, true
 	}
-	if len(words) != 3 || !sameWord(words[0], "filterby") {
+	if len(args) != 3 || !sameWord(args[0], "filterby") {
 		return nil, false
 	}
-	by, wanted := words[1], words[2]
+	by, wanted := args[1], args[2]
 	switch {
 	case sameWord(by, "module"):
 		// No module can be loaded, so none has a command.
@@ -62,7 +62,7 @@ func listFilter(words [][]byte) (admits func(*Info) bool, ok bool) {
 const (
 	errNoSuchCommand reply.Error = "ERR Invalid command specified"
 	errNoKeys        reply.Error = "ERR The command has no key arguments"
-	errWordCount     reply.Error = "ERR Invalid number of arguments specified for command"
+	errArgCount      reply.Error = "ERR Invalid number of arguments specified for command"
 )
 
 // WriteGetKeys answers COMMAND GETKEYS; args, at least one word, are the
@@ -105,7 +105,7 @@ func (t *Table) keysOf(args [][]byte) ([]KeyPos, reply.Error) {
 	case !info.HasKeys():
 		return nil, errNoKeys
 	case !info.AdmitsArity(len(args)):
-		return nil, errWordCount
+		return nil, errArgCount
 	}
 	keys, err := Keys(info, args, nil)
 	if err != nil {

@@ -88,7 +88,7 @@ func (e *effects) Wound(saga engine.SagaID) { e.Wounded = append(e.Wounded, saga
 // returns its reply.
 func (h *Harness) Do(line string) string {
 	h.t.Helper()
-	return h.DoArgs(h.words(line)...)
+	return h.DoArgs(h.splitArgs(line)...)
 }
 
 // DoArgs is Do with the words given.
@@ -201,7 +201,7 @@ func (h *Harness) keyAt(info *command.Info, args [][]byte) int {
 }
 
 // words splits a line at spaces outside of double quotes.
-func (h *Harness) words(line string) (words []string) {
+func (h *Harness) splitArgs(line string) (args []string) {
 	h.t.Helper()
 	for rest := strings.TrimLeft(line, " "); rest != ""; rest = strings.TrimLeft(rest, " ") {
 		if rest[0] == '"' {
@@ -209,12 +209,12 @@ func (h *Harness) words(line string) (words []string) {
 			if err != nil {
 				h.t.Fatalf("%s: %v", line, err)
 			}
-			word, _ := strconv.Unquote(quoted)
-			words, rest = append(words, word), rest[len(quoted):]
+			arg, _ := strconv.Unquote(quoted)
+			args, rest = append(args, arg), rest[len(quoted):]
 			continue
 		}
-		word, after, _ := strings.Cut(rest, " ")
-		words, rest = append(words, word), after
+		arg, after, _ := strings.Cut(rest, " ")
+		args, rest = append(args, arg), after
 	}
-	return words
+	return args
 }

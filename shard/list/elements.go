@@ -49,7 +49,7 @@ func store(c *engine.Ctx) {
 	}
 	if len(elements) > 0 {
 		l := At(c.KS, &c.Key, 0)
-		l.Push(c.Cfg, right, elements.Words()...)
+		l.Push(c.Cfg, right, elements.Args()...)
 		c.Changed(engine.NotifyList, string(c.Args[3]))
 		c.Ready()
 	} else if r != 0 {
@@ -60,7 +60,7 @@ func store(c *engine.Ctx) {
 // extend adds to a list that the same saga has stored, so that nobody has seen it.
 func extend(c *engine.Ctx) {
 	if l, _, ok := find(c); ok {
-		l.Push(c.Cfg, right, words.Packed(c.Args[2]).Words()...)
+		l.Push(c.Cfg, right, words.Packed(c.Args[2]).Args()...)
 		c.Changed(0, "")
 	}
 }

@@ -44,12 +44,12 @@ var rules = map[string]rule{
 	"~flushall":  {tell: as("FLUSHALL", 0, feed.Whole), always: true},
 	"~swapdb":    {tell: as("SWAPDB", 2, feed.Whole), always: true},
 	"~lpopfirst": {tell: pop("RIGHT", "RPOP", "LPOP")},
-	"~zpop":      {tell: pop(zset.MaxWord, "ZPOPMAX", "ZPOPMIN")},
-	"~zmpop":     {tell: pop(zset.MaxWord, "ZPOPMAX", "ZPOPMIN")},
+	"~zpop":      {tell: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~zmpop":     {tell: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
 	"~lrotate":   {tell: func(c *call) { c.on("LMOVE", c.args[1:4]...) }},
 
 	// These build a large value in many steps. To send it whole after each would take quadratic time.
-	"~lextend": {tell: func(c *call) { c.on("RPUSH", words.Packed(c.args[2]).Words()...) }},
+	"~lextend": {tell: func(c *call) { c.on("RPUSH", words.Packed(c.args[2]).Args()...) }},
 	"~sextend": {tell: extendSet},
 	"~zextend": {tell: extendSortedSet},
 	"~fill":    {tell: filled, always: true},

@@ -70,24 +70,24 @@ func UnknownCommand(args [][]byte) Error {
 		if echoed >= maxEcho {
 			break
 		}
-		word := untilNUL(arg)
-		if len(word) > maxEcho-echoed {
-			word = word[:maxEcho-echoed]
+		arg := untilNUL(arg)
+		if len(arg) > maxEcho-echoed {
+			arg = arg[:maxEcho-echoed]
 		}
 		b.WriteByte('\'')
-		b.WriteString(oneLine(word))
+		b.WriteString(oneLine(arg))
 		b.WriteString("' ")
-		echoed += len(word) + 3
+		echoed += len(arg) + 3
 	}
 	return Error(b.String())
 }
 
 // untilNUL is the part of a word that Redis echoes: up to the first NUL.
-func untilNUL(word []byte) []byte {
-	if i := bytes.IndexByte(word, 0); i >= 0 {
-		return word[:i]
+func untilNUL(arg []byte) []byte {
+	if i := bytes.IndexByte(arg, 0); i >= 0 {
+		return arg[:i]
 	}
-	return word
+	return arg
 }
 
 // UnknownSubcommand is the answer of container (lower or upper case as it is
@@ -102,18 +102,18 @@ func SubcommandSyntax(container string, sub []byte) Error {
 }
 
 // Text returns a client's word as an error text repeats it.
-func Text(word []byte) string { return oneLine(untilNUL(word)) }
+func Text(arg []byte) string { return oneLine(untilNUL(arg)) }
 
-func echo(word []byte) string {
-	if len(word) > maxEcho {
-		word = word[:maxEcho]
+func echo(arg []byte) string {
+	if len(arg) > maxEcho {
+		arg = arg[:maxEcho]
 	}
-	return oneLine(word)
+	return oneLine(arg)
 }
 
 // oneLine keeps a client's bytes from ending the error line early.
-func oneLine(word []byte) string {
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(word))
+func oneLine(arg []byte) string {
+	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(arg))
 }
 
 // ErrShardFull refuses a command that may add data to a shard which has reached data.Capacity.

@@ -143,13 +143,13 @@ type SagaRequestParser struct {
 	request engine.SagaRequest
 	locks   []engine.Lock // of all work
 	steps   []engine.SagaStep
-	words   [][]byte // of all steps
+	args    [][]byte // of all steps
 }
 
 // Parse reads an order, which uses memory of b and is valid until the next call.
 func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
 	r.Release()
-	in, o := reader{b: b, words: r.words}, &r.request
+	in, o := reader{b: b, argBuf: r.args}, &r.request
 	*o = engine.SagaRequest{Work: o.Work[:0], Prepare: o.Prepare[:0]}
 	kind := in.upTo(toOther | uint64(engine.RequestDecline))
 	if kind >= toOther {
@@ -172,7 +172,7 @@ func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline || (o.To != 0) != (kind >= toOther) {
 		in.fail()
 	}
-	r.words = in.words
+	r.args = in.argBuf
 	return o, in.end()
 }
 
@@ -181,15 +181,15 @@ const keptItems = 2048
 
 // Release releases the memory of frames that parsed orders refer to, and buffers with more than keptItems.
 func (r *SagaRequestParser) Release() {
-	if cap(r.words) > keptItems || cap(r.steps) > keptItems || cap(r.locks) > keptItems || cap(r.request.Work) > keptItems {
+	if cap(r.args) > keptItems || cap(r.steps) > keptItems || cap(r.locks) > keptItems || cap(r.request.Work) > keptItems {
 		*r = SagaRequestParser{}
 		return
 	}
-	clear(r.words)
+	clear(r.args)
 	clear(r.steps)
 	clear(r.locks)
 	clear(r.request.Work)
-	r.words, r.steps, r.locks, r.request.Work = r.words[:0], r.steps[:0], r.locks[:0], r.request.Work[:0]
+	r.args, r.steps, r.locks, r.request.Work = r.args[:0], r.steps[:0], r.locks[:0], r.request.Work[:0]
 }
 
 func (r *SagaRequestParser) run(in *reader, table *command.Table) {
@@ -297,9 +297,9 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	}
 	s.DB = int(r.db())
 	s.Key = r.upTo(1 << 30)
-	from := len(r.words)
-	r.words = r.args(r.words)
-	s.Args = r.words[from:len(r.words):len(r.words)]
+	from := len(r.argBuf)
+	r.argBuf = r.args(r.argBuf)
+	s.Args = r.argBuf[from:len(r.argBuf):len(r.argBuf)]
 	if r.bad || !sound(s) {
 		r.fail()
 	}

@@ -14,11 +14,11 @@ func TestOrdersRelease(t *testing.T) {
 	if r.locks != nil {
 		t.Error("a large order is kept")
 	}
-	r.words = append(make([][]byte, 0, 4), []byte("large"))
-	r.steps = []engine.SagaStep{{Args: r.words}}
+	r.args = append(make([][]byte, 0, 4), []byte("large"))
+	r.steps = []engine.SagaStep{{Args: r.args}}
 	r.request.Work = []engine.Work{{Steps: r.steps}}
 	r.Release()
-	if r.steps == nil || r.steps[:1][0].Args != nil || r.words[:1][0] != nil || r.request.Work[:1][0].Steps != nil {
+	if r.steps == nil || r.steps[:1][0].Args != nil || r.args[:1][0] != nil || r.request.Work[:1][0].Steps != nil {
 		t.Error("a short order is not kept empty")
 	}
 }

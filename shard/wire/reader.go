@@ -12,9 +12,9 @@ var ErrMalformed = errors.New("malformed frame")
 
 // reader reads values from the front of b. After an error it returns zeros.
 type reader struct {
-	b     []byte
-	bad   bool
-	words [][]byte // memory for those of steps
+	b      []byte
+	bad    bool
+	argBuf [][]byte // memory for those of steps
 }
 
 func (r *reader) uint() uint64 {

@@ -20,7 +20,7 @@ func (p Packed) Add(parts ...[]byte) Packed {
 }
 
 // Next returns the first word and those behind it. p must be sound, and not empty.
-func (p Packed) Next() (word []byte, rest Packed) {
+func (p Packed) Next() (arg []byte, rest Packed) {
 	size, at := uint64(p[0]), 1
 	if size >= 1<<7 {
 		size, at = binary.Uvarint(p)
@@ -42,10 +42,10 @@ func (p Packed) Sound() bool {
 }
 
 // Words returns the words, which are views of p.
-func (p Packed) Words() (words [][]byte) {
-	for word := []byte(nil); len(p) > 0; {
-		word, p = p.Next()
-		words = append(words, word)
+func (p Packed) Args() (args [][]byte) {
+	for arg := []byte(nil); len(p) > 0; {
+		arg, p = p.Next()
+		args = append(args, arg)
 	}
-	return words
+	return args
 }

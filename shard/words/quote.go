@@ -6,9 +6,9 @@ import "fmt"
 var escapeLetters = map[byte]byte{'\\': '\\', '"': '"', '\n': 'n', '\r': 'r', '\t': 't', '\a': 'a', '\b': 'b'}
 
 // AppendQuoted appends a word in quotes, in visible ASCII characters, as Redis shows it to people.
-func AppendQuoted(dst, word []byte) []byte {
+func AppendQuoted(dst, arg []byte) []byte {
 	dst = append(dst, '"')
-	for _, b := range word {
+	for _, b := range arg {
 		switch letter, special := escapeLetters[b]; {
 		case special:
 			dst = append(dst, '\\', letter)

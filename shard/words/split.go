@@ -2,12 +2,12 @@ package words
 
 // Split returns the words of a line that is quoted as inline commands and redis.conf are. It is false if the quotes
 // are not balanced.
-func Split(line string) (words []string, ok bool) {
+func Split(line string) (args []string, ok bool) {
 	b := []byte(line)
-	if !Cut(b, func(from, to int) { words = append(words, string(b[from:to])) }) {
+	if !Cut(b, func(from, to int) { args = append(args, string(b[from:to])) }) {
 		return nil, false
 	}
-	return words, true
+	return args, true
 }
 
 // Cut is Split without copies: it calls word with the bounds of each word. Quoted text is decoded in place, as it

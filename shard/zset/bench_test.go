@@ -19,10 +19,10 @@ type bench struct {
 	out reply.Writer
 }
 
-func newBench(b *testing.B, words ...string) *bench {
+func newBench(b *testing.B, argc ...string) *bench {
 	h := enginetest.New(b, zset.Commands)
 	h.Config.Notify = 0
-	args := line(words...)
+	args := line(argc...)
 	info, refusal := h.Table.Resolve(args)
 	if refusal != "" {
 		b.Fatal(refusal)

@@ -206,8 +206,8 @@ func extend(c *engine.Ctx) {
 
 // The ends as arguments of the steps that pop.
 const (
-	MinWord = "MIN"
-	MaxWord = "MAX"
+	MinArg = "MIN"
+	MaxArg = "MAX"
 )
 
 // popOne (~zpop key MIN|MAX) replies with key, member and score, or with nothing
@@ -217,7 +217,7 @@ func popOne(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
-	from := popEnd(c.Is(2, MaxWord))
+	from := popEnd(c.Is(2, MaxArg))
 	w := z.popWindow(from, 1)
 	c.Out.Array(3)
 	c.Out.Bulk(c.Args[1])
@@ -236,7 +236,7 @@ func popMany(c *engine.Ctx) {
 	if !ok {
 		panic("zset: ~zmpop with a count that is no number")
 	}
-	from := popEnd(c.Is(2, MaxWord))
+	from := popEnd(c.Is(2, MaxArg))
 	w := z.popWindow(from, count)
 	c.Out.Array(2)
 	c.Out.Bulk(c.Args[1])

@@ -101,15 +101,15 @@ func (o *addOptions) parse(c *engine.Ctx) (pairs [][]byte) {
 	return nil
 }
 
-func (o *addOptions) check(words int) reply.Error {
+func (o *addOptions) check(argc int) reply.Error {
 	switch {
-	case words == 0 || words%2 != 0:
+	case argc == 0 || argc%2 != 0:
 		return reply.ErrSyntax
 	case o.nx && o.xx:
 		return errNXAndXX
 	case o.gt && o.nx || o.lt && o.nx || o.gt && o.lt:
 		return errGTLTNX
-	case o.incr && words > 2:
+	case o.incr && argc > 2:
 		return errIncrPairs
 	}
 	return ""

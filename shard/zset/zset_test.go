@@ -15,8 +15,8 @@ import (
 )
 
 // line splits a command line once, for runs that must not allocate.
-func line(words ...string) (args [][]byte) {
-	for _, w := range words {
+func line(argc ...string) (args [][]byte) {
+	for _, w := range argc {
 		args = append(args, []byte(w))
 	}
 	return args
@@ -150,9 +150,9 @@ func TestWrongType(t *testing.T) {
 		if strings.Contains(c.Spec.Name, "lex") {
 			low, high = "-", "+"
 		}
-		words := []string{c.Spec.Name, "text", low, high}[:max(c.Spec.Arity, -c.Spec.Arity)]
-		if got := h.DoArgs(words...); !strings.HasPrefix(got, "-WRONGTYPE") {
-			t.Errorf("%q: %s", words, got)
+		argc := []string{c.Spec.Name, "text", low, high}[:max(c.Spec.Arity, -c.Spec.Arity)]
+		if got := h.DoArgs(argc...); !strings.HasPrefix(got, "-WRONGTYPE") {
+			t.Errorf("%q: %s", argc, got)
 		}
 	}
 }
@@ -195,12 +195,12 @@ func TestScanMeetsAll(t *testing.T) {
 	}
 	seen, cursor := map[string]string{}, "0"
 	for calls := 0; ; calls++ {
-		words := strings.Fields(h.Do("ZSCAN z " + cursor + " COUNT 50 MATCH m*"))
-		for i := 5; i < len(words); i += 4 {
-			seen[words[i]] = words[i+2]
+		argc := strings.Fields(h.Do("ZSCAN z " + cursor + " COUNT 50 MATCH m*"))
+		for i := 5; i < len(argc); i += 4 {
+			seen[argc[i]] = argc[i+2]
 		}
 		h.Do(fmt.Sprintf("ZADD z 1 other%d", calls)) // the table goes on growing
-		if cursor = words[2]; cursor == "0" {
+		if cursor = argc[2]; cursor == "0" {
 			break
 		}
 	}
@@ -214,8 +214,8 @@ func TestScanMeetsAll(t *testing.T) {
 	}
 	h.Expect("ZSCAN z 0 COUNT 0", "-ERR syntax error")
 	h.Expect("ZSCAN z x", "-ERR invalid cursor")
-	if words := strings.Fields(h.Do("ZSCAN z 0 COUNT 9223372036854775807")); words[2] != "0" {
-		t.Errorf("one call for all ends at cursor %s", words[2])
+	if argc := strings.Fields(h.Do("ZSCAN z 0 COUNT 9223372036854775807")); argc[2] != "0" {
+		t.Errorf("one call for all ends at cursor %s", argc[2])
 	}
 }
 
@@ -229,10 +229,10 @@ func TestRandmember(t *testing.T) {
 		for count := range 20 {
 			met := map[string]bool{}
 			for range 40 {
-				words := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
-				got := words[1:]
-				if len(got) != 2*count || words[0] != "*"+strconv.Itoa(count) {
-					t.Fatalf("%d elements asked for: %q", count, words)
+				argc := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
+				got := argc[1:]
+				if len(got) != 2*count || argc[0] != "*"+strconv.Itoa(count) {
+					t.Fatalf("%d elements asked for: %q", count, argc)
 				}
 				slices.Sort(got)
 				if len(slices.Compact(slices.Clone(got[count:]))) != count {

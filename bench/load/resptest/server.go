@@ -19,7 +19,7 @@ type Server struct {
 	// Addr is its host:port.
 	Addr string
 
-	answer   func(words []string) string
+	answer   func(args []string) string
 	chunk    int
 	mu       sync.Mutex
 	commands [][]string
@@ -29,7 +29,7 @@ type Server struct {
 
 // Start serves with the given answers: whole RESP replies, "" for silence, or
 // HangUp. Answers leave in writes of at most chunk bytes; 0 sends them whole.
-func Start(t *testing.T, chunk int, answer func(words []string) string) *Server {
+func Start(t *testing.T, chunk int, answer func(args []string) string) *Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -55,9 +55,9 @@ func (s *Server) Commands(name string) [][]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var found [][]string
-	for _, words := range s.commands {
-		if name == "" || strings.EqualFold(words[0], name) {
-			found = append(found, words)
+	for _, args := range s.commands {
+		if name == "" || strings.EqualFold(args[0], name) {
+			found = append(found, args)
 		}
 	}
 	return found
@@ -84,14 +84,14 @@ func (s *Server) accept(l net.Listener) {
 func (s *Server) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	for {
-		words, err := readCommand(r)
+		args, err := readCommand(r)
 		if err != nil {
 			return
 		}
 		s.mu.Lock()
-		s.commands = append(s.commands, words)
+		s.commands = append(s.commands, args)
 		s.mu.Unlock()
-		text := s.answer(words)
+		text := s.answer(args)
 		if text == HangUp {
 			return
 		}
@@ -120,8 +120,8 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	words := make([]string, count)
-	for i := range words {
+	args := make([]string, count)
+	for i := range args {
 		n, err := readLength(r, '$')
 		if err != nil {
 			return nil, err
@@ -130,9 +130,9 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 		if _, err := io.ReadFull(r, b); err != nil {
 			return nil, err
 		}
-		words[i] = string(b[:n])
+		args[i] = string(b[:n])
 	}
-	return words, nil
+	return args, nil
 }
 
 func readLength(r *bufio.Reader, kind byte) (int, error) {

@@ -69,48 +69,48 @@ func (e Endpoint) control(ctx context.Context) (*client, error) {
 }
 
 // do sends one command and returns the text of a status, integer or bulk reply.
-func (c *client) do(words ...string) (string, error) {
-	return roundTrip(c.conn, c.r, words)
+func (c *client) do(args ...string) (string, error) {
+	return roundTrip(c.conn, c.r, args)
 }
 
 // tree sends one command and returns its reply whole: a string for a status,
 // integer or bulk, nil for a null, and []any for an array.
-func (c *client) tree(words ...string) (any, error) {
-	if err := send(c.conn, words); err != nil {
+func (c *client) tree(args ...string) (any, error) {
+	if err := send(c.conn, args); err != nil {
 		return nil, err
 	}
 	v, err := readTree(c.r, 0)
-	return v, received(c.conn, words, err)
+	return v, received(c.conn, args, err)
 }
 
-func roundTrip(c net.Conn, r *bufio.Reader, words []string) (string, error) {
-	if err := send(c, words); err != nil {
+func roundTrip(c net.Conn, r *bufio.Reader, args []string) (string, error) {
+	if err := send(c, args); err != nil {
 		return "", err
 	}
 	text, err := readReply(r)
-	return text, received(c, words, err)
+	return text, received(c, args, err)
 }
 
-func send(c net.Conn, words []string) error {
+func send(c net.Conn, args []string) error {
 	if err := c.SetDeadline(time.Now().Add(replyTimeout)); err != nil {
-		return fmt.Errorf("setting the deadline of %s: %w", words[0], err)
+		return fmt.Errorf("setting the deadline of %s: %w", args[0], err)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
 	}
 	if _, err := io.WriteString(c, b.String()); err != nil {
-		return fmt.Errorf("sending %s: %w", words[0], err)
+		return fmt.Errorf("sending %s: %w", args[0], err)
 	}
 	return nil
 }
 
 // received ends what send began. A ReplyError leaves the connection usable.
-func received(c net.Conn, words []string, err error) error {
+func received(c net.Conn, args []string, err error) error {
 	var refused ReplyError
 	if err != nil && !errors.As(err, &refused) {
-		return fmt.Errorf("reading the reply of %s: %w", words[0], err)
+		return fmt.Errorf("reading the reply of %s: %w", args[0], err)
 	}
 	return errors.Join(err, c.SetDeadline(time.Time{}))
 }

@@ -167,13 +167,13 @@ func (g *Group) Keys() ([]int64, error) {
 
 // KeysOf returns the keys among the words of a command, as the servers know it; none if
 // it has no keys.
-func (g *Group) KeysOf(ctx context.Context, words []string) ([]string, error) {
+func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
 	c, err := g.Endpoints[0].control(ctx) // the server may have closed those that it had
 	if err != nil {
 		return nil, err
 	}
 	defer c.conn.Close()
-	answer, err := c.tree(append([]string{"COMMAND", "GETKEYS"}, words...)...)
+	answer, err := c.tree(append([]string{"COMMAND", "GETKEYS"}, args...)...)
 	var refused ReplyError
 	if errors.As(err, &refused) {
 		return nil, nil

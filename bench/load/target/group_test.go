@@ -16,8 +16,8 @@ import (
 
 // member is a server that tells other members and, by INFO, of itself.
 func member(t *testing.T, info string, nodes *string) *resptest.Server {
-	return resptest.Start(t, 0, func(words []string) string {
-		switch words[0] {
+	return resptest.Start(t, 0, func(args []string) string {
+		switch args[0] {
 		case "PING":
 			return "+PONG\r\n"
 		case "INFO":

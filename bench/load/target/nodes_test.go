@@ -143,12 +143,12 @@ func TestNodesOfAnyProgramAreStartedAndEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		words := strings.Fields(string(told))
+		args := strings.Fields(string(told))
 		if i == 0 {
-			join = words[2]
+			join = args[2]
 		}
 		own := strings.Split(join, ",")
-		if len(words) != 4 || len(own) != 3 || words[2] != join || own[i] != "127.0.0.1:"+words[0] || words[3] != "3" || strings.Contains(string(told), "{") {
+		if len(args) != 4 || len(own) != 3 || args[2] != join || own[i] != "127.0.0.1:"+args[0] || args[3] != "3" || strings.Contains(string(told), "{") {
 			t.Errorf("node %d was told %q", i, told)
 		}
 	}

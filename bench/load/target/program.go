@@ -122,9 +122,9 @@ func (p *program) commands(ctx context.Context, all [][]string) error {
 		return err
 	}
 	defer c.conn.Close()
-	for _, words := range all {
-		if _, err := c.do(words...); err != nil {
-			return fmt.Errorf("%s at the %s %s: %w", strings.Join(words[:2], " "), p.what, p.addr, err)
+	for _, args := range all {
+		if _, err := c.do(args...); err != nil {
+			return fmt.Errorf("%s at the %s %s: %w", strings.Join(args[:2], " "), p.what, p.addr, err)
 		}
 	}
 	return nil

@@ -28,8 +28,8 @@ func requireRedis(t *testing.T) {
 
 // infoServer answers INFO with the given text.
 func infoServer(t *testing.T, info string) *resptest.Server {
-	return resptest.Start(t, 0, func(words []string) string {
-		switch words[0] {
+	return resptest.Start(t, 0, func(args []string) string {
+		switch args[0] {
 		case "PING":
 			return "+PONG\r\n"
 		case "INFO":

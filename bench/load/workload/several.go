@@ -89,18 +89,18 @@ func withNames(n names, value string) []Workload {
 }
 
 func mset(n names, value string) []string {
-	words := []string{"MSET"}
+	args := []string{"MSET"}
 	for i := range KeysPerMulti {
-		words = append(words, n.key(i), value)
+		args = append(args, n.key(i), value)
 	}
-	return words
+	return args
 }
 
 // members fills one set of SUNION.
 func members(set string) []string {
-	words := []string{"SADD", set}
+	args := []string{"SADD", set}
 	for range membersPerSet {
-		words = append(words, "member:"+MemberPlaceholder)
+		args = append(args, "member:"+MemberPlaceholder)
 	}
-	return words
+	return args
 }

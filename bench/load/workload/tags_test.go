@@ -10,8 +10,8 @@ import (
 
 // keys finds the keys of requests: every word with a hash tag.
 func keys(commands [][]string) (all []string) {
-	for _, words := range commands {
-		for _, w := range words {
+	for _, args := range commands {
+		for _, w := range args {
 			if strings.HasPrefix(w, "{") {
 				all = append(all, w)
 			}

@@ -60,8 +60,8 @@ func Compile(request [][]string, pipeline int) *Template {
 	t := &Template{Requests: pipeline, Replies: pipeline * len(request)}
 	for range pipeline {
 		from := len(t.Bytes)
-		for _, words := range request {
-			t.Bytes = appendCommand(t.Bytes, words)
+		for _, args := range request {
+			t.Bytes = appendCommand(t.Bytes, args)
 		}
 		t.findSpots(from)
 	}
@@ -107,11 +107,11 @@ func spaceOf(s string) (Space, bool) {
 	return 0, false
 }
 
-func appendCommand(b []byte, words []string) []byte {
+func appendCommand(b []byte, args []string) []byte {
 	b = append(b, '*')
-	b = strconv.AppendInt(b, int64(len(words)), 10)
+	b = strconv.AppendInt(b, int64(len(args)), 10)
 	b = append(b, "\r\n"...)
-	for _, w := range words {
+	for _, w := range args {
 		b = append(b, '$')
 		b = strconv.AppendInt(b, int64(len(w)), 10)
 		b = append(b, "\r\n"...)

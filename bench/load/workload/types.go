@@ -107,11 +107,11 @@ func together(requests [][]string) [][]string {
 
 // list returns a command on a key with the words of n elements.
 func list(command, key string, n int, of func(i int) []string) []string {
-	words := []string{command, key}
+	args := []string{command, key}
 	for i := range n {
-		words = append(words, of(i)...)
+		args = append(args, of(i)...)
 	}
-	return words
+	return args
 }
 
 // name is a member as MemberPlaceholder draws it.

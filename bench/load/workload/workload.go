@@ -165,4 +165,4 @@ func suite(shape Shape) []Workload {
 	return append(single, severalKeys(value, &keys)...)
 }
 
-func one(words ...string) [][]string { return [][]string{words} }
+func one(args ...string) [][]string { return [][]string{args} }

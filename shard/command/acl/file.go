@@ -45,13 +45,13 @@ func (d *Draft) Load(name, text string) error {
 }
 
 // loadLine adds the user of one line, or returns what is wrong with it.
-func (d *Draft) loadLine(file string, number int, words []string) (why string) {
+func (d *Draft) loadLine(file string, number int, args []string) (why string) {
 	at := fmt.Sprintf("%s:%d", file, number)
-	if words[0] != "user" || len(words) < 2 {
+	if args[0] != "user" || len(args) < 2 {
 		return at + " should start with user keyword followed by the username."
 	}
-	name := words[1]
-	rules, unmatched := joinSelectors(words[2:])
+	name := args[1]
+	rules, unmatched := joinSelectors(args[2:])
 	switch {
 	case strings.ContainsAny(name, spaces):
 		return at + ": username contains invalid characters."

@@ -105,15 +105,15 @@ func (u *User) addSelector(g Grammar, rules string) error {
 }
 
 // joinSelectors makes one rule of the words from "(" to ")". unmatched is the word that opens a selector without an end.
-func joinSelectors(words []string) (rules []string, unmatched string) {
-	for len(words) > 0 {
+func joinSelectors(args []string) (rules []string, unmatched string) {
+	for len(args) > 0 {
 		last := 0
-		if strings.HasPrefix(words[0], "(") {
-			if last = slices.IndexFunc(words, func(w string) bool { return strings.HasSuffix(w, ")") }); last < 0 {
-				return nil, words[0]
+		if strings.HasPrefix(args[0], "(") {
+			if last = slices.IndexFunc(args, func(w string) bool { return strings.HasSuffix(w, ")") }); last < 0 {
+				return nil, args[0]
 			}
 		}
-		rules, words = append(rules, strings.Join(words[:last+1], " ")), words[last+1:]
+		rules, args = append(rules, strings.Join(args[:last+1], " ")), args[last+1:]
 	}
 	return rules, ""
 }
@@ -166,11 +166,11 @@ func (u *User) Flags() []string {
 
 // Login returns the name and the rules that decide who may log in as the user, separated by spaces.
 func (u *User) Login() string {
-	words := append([]string{u.Name}, u.Flags()...)
+	args := append([]string{u.Name}, u.Flags()...)
 	for _, p := range u.Passwords {
-		words = append(words, "#"+p)
+		args = append(args, "#"+p)
 	}
-	return strings.Join(words, " ")
+	return strings.Join(args, " ")
 }
 
 // Line returns the user as ACL LIST and an aclfile have it.

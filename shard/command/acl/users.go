@@ -91,8 +91,8 @@ const maxUserName = 1024
 var errLongName = ruleError(fmt.Sprintf("Usernames can't be longer than %d bytes", maxUserName))
 
 // Set is ACL SETUSER. Its error is Redis's, without the code.
-func (d *Draft) Set(name string, words []string) error {
-	rules, unmatched := joinSelectors(words)
+func (d *Draft) Set(name string, args []string) error {
+	rules, unmatched := joinSelectors(args)
 	u := cmp.Or(d.byName[name], d.grammar.newUser(name, d.from.Epoch+1)).clone()
 	switch {
 	case strings.ContainsAny(name, spaces):
