@@ -60,13 +60,13 @@ func (h *Handle) Copy(ctx context.Context, c Copy) error {
 	err := ErrGone
 	h.Call(func(e *engine.Engine) {
 		if !e.Closed() {
-			p.walk, err = engine.NewWalk(e), nil
+			p.scan, err = engine.NewSnapshotScan(e), nil
 		}
 	})
 	if err != nil {
 		return err
 	}
-	defer h.Call(func(*engine.Engine) { p.walk.End() })
+	defer h.Call(func(*engine.Engine) { p.scan.End() })
 	for !p.done {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (h *Handle) Copy(ctx context.Context, c Copy) error {
 type copying struct {
 	Copy
 	h    *Handle
-	walk *engine.Walk
+	scan *engine.SnapshotScan
 	seen uint64 // Load
 	busy bool   // it has grown during the last chunk
 	done bool
@@ -95,14 +95,14 @@ func (p *copying) next() error {
 		chunk = busyChunk
 	}
 	p.h.Call(func(e *engine.Engine) {
-		if gone = p.walk.Gone(); gone {
+		if gone = p.scan.Gone(); gone {
 			return
 		}
-		if p.walk.Behind() < finishBelow && p.walk.Settled() {
-			p.done = p.walk.Finish(func(b []byte) { ops = append(ops, b...) }) && p.exact(e, ops)
+		if p.scan.Behind() < finishBelow && p.scan.Settled() {
+			p.done = p.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && p.exact(e, ops)
 			return
 		}
-		ops, more = p.walk.Next(cmp.Or(p.Chunk, chunk), false)
+		ops, more = p.scan.Next(cmp.Or(p.Chunk, chunk), false)
 	})
 	switch {
 	case gone:
@@ -134,7 +134,7 @@ func (p *copying) exact(e *engine.Engine, rest []byte) (done bool) {
 	log := e.Changelog().Log()
 	needed := log.Undecided()
 	log.At(func(position uint64) {
-		if done = p.walk.Settled(); done {
+		if done = p.scan.Settled(); done {
 			p.Exact(e, rest, Point{position, needed})
 		}
 	})

@@ -48,7 +48,7 @@ type replicaSender struct {
 // fill is a copy of a shard that is under way.
 type fullSync struct {
 	s    *shardNode
-	walk *engine.Walk
+	scan *engine.SnapshotScan
 }
 
 // tendPartners is the tick of a process's partners.
@@ -144,7 +144,7 @@ func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 			return
 		case p.log.Undecided() >= o.log.From():
 			p.w.Stats.FullSyncs++
-			o.sync = &fullSync{s, engine.NewWalk(s.engine)}
+			o.sync = &fullSync{s, engine.NewSnapshotScan(s.engine)}
 			o.send(standby.Begin(i, s.engine))
 			return
 		default:
@@ -168,18 +168,18 @@ func (o *replicaSender) full() bool { return !o.p.w.calm && o.p.w.now < o.to.nod
 func (o *replicaSender) copyMore() {
 	f, log := o.sync, o.p.log
 	var ops []byte
-	done := f.walk.Gone()
+	done := f.scan.Gone()
 	switch {
 	case done:
-	case !f.walk.Settled():
-		ops, _ = f.walk.Next(syncChunk, false)
-	case f.walk.Finish(func(b []byte) { ops = append(ops, b...) }):
+	case !f.scan.Settled():
+		ops, _ = f.scan.Next(syncChunk, false)
+	case f.scan.Finish(func(b []byte) { ops = append(ops, b...) }):
 		if done = true; log.Undecided() >= o.log.From() {
 			log.At(func(position uint64) { o.send(standby.Exact(f.s.index, f.s.engine, ops, position)) })
 		}
 	}
 	if done {
-		f.walk.End()
+		f.scan.End()
 		o.sync = nil
 	} else if len(ops) > 0 {
 		o.send(standby.Data(nil, f.s.index, ops))
@@ -249,7 +249,7 @@ func (o *replicaSender) leave() {
 func (o *replicaSender) end() {
 	p := o.p
 	if o.sync != nil {
-		o.sync.walk.End()
+		o.sync.scan.End()
 	}
 	o.sync, o.leaves, o.broken = nil, true, true
 	p.partners = slices.DeleteFunc(p.partners, func(other *replicaSender) bool { return other == o })

@@ -27,7 +27,7 @@ type Source struct {
 type exporting struct {
 	requested     bool  // an ExportChunk is under way
 	nextRequestAt int64 // earliest time for the next one
-	walked        int64 // since when the walk has stopped: it has ended, or sagas hold the rest
+	scanIdleSince int64 // since when the walk has stopped: it has ended, or sagas hold the rest
 	last          bool  // the last chunk was exported
 	progress      engine.Progress
 }
@@ -60,7 +60,7 @@ var phaseNames = [...]string{"copying", "sealed", "deciding", "aborting", "over"
 func NewSource(shard int, assigned directory.Assignment, now int64) *Source {
 	return &Source{
 		shard: shard, begun: assigned,
-		exporting: exporting{walked: math.MaxInt64}, window: window{sentAt: now, heardAt: now},
+		exporting: exporting{scanIdleSince: math.MaxInt64}, window: window{sentAt: now, heardAt: now},
 	}
 }
 
@@ -109,8 +109,8 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 		s.push(chunk, now)
 	}
 	s.last = done
-	if s.walked = min(s.walked, now); chunk != nil && p.Left > 0 {
-		s.walked = math.MaxInt64
+	if s.scanIdleSince = min(s.scanIdleSince, now); chunk != nil && p.Left > 0 {
+		s.scanIdleSince = math.MaxInt64
 	}
 	s.weigh(now)
 	s.requestChunk(now)
@@ -120,7 +120,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // weigh seals the shard when little is left, or when changes come faster than they are sent. In the latter case
 // the shard serves again once half of them are sent, or if the target is silent.
 func (s *Source) weigh(now int64) {
-	left, behind, waited := s.progress.Left, s.progress.Behind, now-s.walked
+	left, behind, waited := s.progress.Left, s.progress.Behind, now-s.scanIdleSince
 	over := left == 0 && (behind <= SealBelow || waited >= CatchUpFor) || waited >= HeldLimit
 	silent := len(s.unacked) > 0 && now-s.heardAt >= ResendAfter
 	switch {

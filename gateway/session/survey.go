@@ -32,7 +32,7 @@ func (s *Surveyor) Survey(srv *Server) figures.Survey {
 	defer s.mu.Unlock()
 	if !s.running && time.Now().UnixMilli()-s.last.At > surveyAgain.Milliseconds() {
 		s.running, s.last.Seen = true, 0
-		go s.walk(srv)
+		go s.scan(srv)
 	}
 	return s.last
 }
@@ -54,7 +54,7 @@ type surveyed struct {
 }
 
 // walk looks at all keys once. A shard that leaves meanwhile is counted as far as it was seen.
-func (s *Surveyor) walk(srv *Server) {
+func (s *Surveyor) scan(srv *Server) {
 	var found surveyed
 	var mine []*shard.Handle
 	d, of := srv.Env.Topology.Load(), int64(0)

@@ -47,7 +47,7 @@ func moment(t *saga.Tx) {
 }
 
 // idleWalk is the pause between two looks at walks that have little to tell.
-const idleWalk = 2 * time.Millisecond
+const idleScanDelay = 2 * time.Millisecond
 
 const (
 	// maxAttempts is how often a snapshot is attempted while a node does not answer, which covers a failover.
@@ -169,8 +169,8 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 		if passed {
 			break
 		}
-		if into.Size()-before < walkChunk/2 {
-			time.Sleep(idleWalk)
+		if into.Size()-before < scanChunk/2 {
+			time.Sleep(idleScanDelay)
 		}
 	}
 	if err := session.Do(ctx, s.x.srv, snapshotSpec.Name, []byte(s.name)); err != nil {

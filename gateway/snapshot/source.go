@@ -22,7 +22,7 @@ const (
 	// sourceIdle is after what time a source ends that nobody asks any more.
 	sourceIdle = 15 * time.Second
 	// walkChunk is about how many bytes of a shard are copied at a time, which takes about 100 µs.
-	walkChunk = 64 << 10
+	scanChunk = 64 << 10
 )
 
 var (
@@ -38,16 +38,16 @@ type source struct {
 	idle   *time.Timer
 
 	mu     sync.Mutex // is held while a question is answered
-	walks  []*walk
+	scans  []*shardScan
 	unsent []byte // of the last answer
 	ended  bool
 }
 
 // walk copies one shard. Its fields belong to the owner of the shard's mailbox.
-type walk struct {
+type shardScan struct {
 	shard *shard.Handle
-	going *engine.Walk // nil after the moment
-	rest  []byte       // the last operations, as of the moment
+	going *engine.SnapshotScan // nil after the moment
+	rest  []byte               // the last operations, as of the moment
 	// changes and functions are the shard's change counter and the node's libraries at the moment.
 	changes   uint64
 	functions *script.Functions
@@ -75,9 +75,9 @@ func (x *Service) startSource(name string, streams bool) error {
 	for _, h := range x.srv.Env.Shards {
 		h.Call(func(e *engine.Engine) {
 			if !e.Closed() {
-				w := &walk{shard: h, going: engine.NewWalk(e)}
+				w := &shardScan{shard: h, going: engine.NewSnapshotScan(e)}
 				w.going.Moment, w.going.Reached = name, func() bool { return s.reached(w, e) }
-				s.walks = append(s.walks, w)
+				s.scans = append(s.scans, w)
 			}
 		})
 	}
@@ -85,7 +85,7 @@ func (x *Service) startSource(name string, streams bool) error {
 }
 
 // reached ends a walk and begins the shard's feed. It runs on the shard, while one saga has locked all keys of the cluster.
-func (s *source) reached(w *walk, e *engine.Engine) (exact bool) {
+func (s *source) reached(w *shardScan, e *engine.Engine) (exact bool) {
 	exact = !w.going.Gone() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
 	w.going.End()
 	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
@@ -133,7 +133,7 @@ func (s *source) answer(what request) []byte {
 // copy answers askCopy.
 func (s *source) copy() (response []byte, err error) {
 	response = []byte{1}
-	for _, w := range s.walks {
+	for _, w := range s.scans {
 		var ops []byte
 		w.shard.Call(func(*engine.Engine) {
 			switch {
@@ -142,7 +142,7 @@ func (s *source) copy() (response []byte, err error) {
 			case w.going.Gone():
 				err = shard.ErrGone
 			default:
-				if ops, _ = w.going.Next(walkChunk, false); w.going.Left() > 0 {
+				if ops, _ = w.going.Next(scanChunk, false); w.going.Left() > 0 {
 					response[0] = 0
 				}
 			}
@@ -159,7 +159,7 @@ const momentHead = 16
 // function libraries that a shard saw at the moment, 8 bytes each and little endian, followed by those libraries.
 func (s *source) appendMoment(dst []byte) []byte {
 	changes, newest := uint64(0), &script.Functions{}
-	for _, w := range s.walks {
+	for _, w := range s.scans {
 		w.shard.Call(func(*engine.Engine) {
 			if changes += w.changes; w.functions != nil && w.functions.Version > newest.Version {
 				newest = w.functions
@@ -202,7 +202,7 @@ func (s *source) end(name string) {
 	defer s.mu.Unlock()
 	s.ended = true
 	s.idle.Stop()
-	for _, w := range s.walks {
+	for _, w := range s.scans {
 		w.shard.Call(func(*engine.Engine) {
 			if w.going != nil {
 				w.going.End()

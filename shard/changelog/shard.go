@@ -96,7 +96,7 @@ func (l *Log) Bring(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	const move, chunk = 1, 1 << 20
 	s := &Shard{log: l, number: shard, epoch: epoch, ks: ks}
 	s.Arriving(move, ks)
-	w := keyspace.NewWalk(ks, nil)
+	w := keyspace.NewSnapshotScan(ks, nil)
 	defer w.Close()
 	for more := true; more; {
 		var ops []byte

@@ -48,7 +48,7 @@ type Engine struct {
 	export  *export
 	imports *importing
 	arrived arrived
-	walks   []*Walk              // under way, also the export's
+	scans   []*SnapshotScan      // under way, also the export's
 	retired []*keyspace.Keyspace // data that has moved away, to be freed
 
 	counting
@@ -264,8 +264,8 @@ func (e *Engine) record() {
 	if e.recorder != nil {
 		e.recorder.Done()
 	}
-	if len(e.walks) > 0 {
-		for _, w := range e.walks {
+	if len(e.scans) > 0 {
+		for _, w := range e.scans {
 			w.Done()
 		}
 		if e.export != nil {

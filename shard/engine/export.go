@@ -37,7 +37,7 @@ type export struct {
 	seq   uint64
 	bytes int64
 	ks    *keyspace.Keyspace
-	data  *Walk
+	data  *SnapshotScan
 	ops   []byte // from data, still to be sent
 	done  bool
 }
@@ -53,7 +53,7 @@ type Progress struct {
 // BeginExport begins an export of the shard, which goes on serving, and ends an earlier one.
 func (e *Engine) BeginExport(move uint64) {
 	e.EndExport(true)
-	e.export = &export{move: move, ks: e.KS, data: NewWalk(e)}
+	e.export = &export{move: move, ks: e.KS, data: NewSnapshotScan(e)}
 }
 
 // ExportChunk returns the next chunk of the move, with a body of max bytes at most; nil: there is

@@ -48,6 +48,6 @@ func (b *branch) inFeed() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attem
 
 // Reach calls Walk.Reached of the walk that waits for this moment, and returns its result; false: there is no such walk.
 func (e *Engine) ReachSnapshotPoint(moment string) bool {
-	i := slices.IndexFunc(e.walks, func(w *Walk) bool { return w.Moment == moment })
-	return i >= 0 && e.walks[i].Reached()
+	i := slices.IndexFunc(e.scans, func(w *SnapshotScan) bool { return w.Moment == moment })
+	return i >= 0 && e.scans[i].Reached()
 }

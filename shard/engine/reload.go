@@ -8,7 +8,7 @@ import (
 // Reload makes ks, which has the same keys, the data of an open shard. It does nothing, and returns false, while the
 // shard is elsewhere or being copied, or sagas have locks here.
 func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
-	if e.closed || len(e.walks) > 0 || e.locks.Len() > 0 {
+	if e.closed || len(e.scans) > 0 || e.locks.Len() > 0 {
 		return false
 	}
 	ks.Advance(e.KS.Now())

@@ -37,11 +37,11 @@ func (e *Engine) held(k *keyspace.Key) bool {
 // release releases the locks of a saga that has ended. Before another saga can change its keys, walks
 // take them as they are.
 func (e *Engine) releaseLocks(saga SagaID) {
-	if len(e.walks) > 0 {
+	if len(e.scans) > 0 {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
 			var k keyspace.Key
 			e.KS.Key(&k, int(key.DB), []byte(key.Name))
-			for _, w := range e.walks {
+			for _, w := range e.scans {
 				w.Free(&k)
 			}
 		})
@@ -57,7 +57,7 @@ func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(e.replaceKeyspace(
 
 // Part takes its data away from a closed shard. It returns nil while that is being copied.
 func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
-	if !e.closed || len(e.walks) > 0 {
+	if !e.closed || len(e.scans) > 0 {
 		return nil
 	}
 	_, _, seed := e.KS.Origin()

@@ -7,8 +7,8 @@ import (
 )
 
 // Walk copies a shard's data while it serves, see keyspace.Walk. The owner of the shard's mailbox uses it.
-type Walk struct {
-	*keyspace.Walk
+type SnapshotScan struct {
+	*keyspace.SnapshotScan
 	// Moment, if not empty, names the snapshot of all shards that the walk is for. Reached is called at that moment, see Reach.
 	Moment  string
 	Reached func() (exact bool)
@@ -29,23 +29,23 @@ type attempt struct {
 }
 
 // NewWalk begins a walk over the shard's data. End must follow.
-func NewWalk(e *Engine) *Walk {
-	w := &Walk{Walk: keyspace.NewWalk(e.KS, e.held), e: e, ks: e.KS}
-	e.walks = append(e.walks, w)
+func NewSnapshotScan(e *Engine) *SnapshotScan {
+	w := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.held), e: e, ks: e.KS}
+	e.scans = append(e.scans, w)
 	return w
 }
 
 // End ends the walk.
-func (w *Walk) End() {
+func (w *SnapshotScan) End() {
 	w.Close()
-	w.e.walks = slices.DeleteFunc(w.e.walks, func(o *Walk) bool { return o == w })
+	w.e.scans = slices.DeleteFunc(w.e.scans, func(o *SnapshotScan) bool { return o == w })
 }
 
 // Gone tells whether the data that is copied is not the shard's any more.
-func (w *Walk) Gone() bool { return w.e.closed || w.e.KS != w.ks }
+func (w *SnapshotScan) Gone() bool { return w.e.closed || w.e.KS != w.ks }
 
 // Settled tells whether the walk can come to its end now, if little is left: no saga is in the way.
-func (w *Walk) Settled() bool {
+func (w *SnapshotScan) Settled() bool {
 	if w.Left() > 0 || w.e.changes != nil && !w.e.changes.Settled() {
 		return false
 	}

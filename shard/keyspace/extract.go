@@ -17,7 +17,7 @@ func (ks *Keyspace) Extract(from *Key, place []byte, to *Key) (ops, next []byte)
 		in.begun, in.at, in.pos = true, int(at), binary.LittleEndian.Uint64(place[n:])
 		in.next = slices.Clone(place[n+8:])
 	}
-	w := Walk{ks: ks, changes: NewNotes(ks), in: in}
+	w := SnapshotScan{ks: ks, changes: NewNotes(ks), in: in}
 	for w.in != nil && len(w.changes.ops) < extracted {
 		w.goInside(extracted)
 	}

@@ -68,7 +68,7 @@ func (r *Recorder) writeOrderedParts(t *touched, o Parted) {
 
 // readParts copies the next parts of a value, one at least, until there are end bytes of operations, and tells
 // whether there are more. The key's name alone may have as many.
-func (w *Walk) readParts(o Parted, end int) (more bool) {
+func (w *SnapshotScan) readParts(o Parted, end int) (more bool) {
 	in, from := w.in, len(w.changes.ops)
 	o.Parts(in.next, func(name, val []byte) bool {
 		if len(w.changes.ops) >= end && len(w.changes.ops) > from {

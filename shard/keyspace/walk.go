@@ -16,10 +16,10 @@ import (
 //
 // The frontier also goes through large values: there it is an element, an index or an offset, see
 // inside.
-type Walk struct {
+type SnapshotScan struct {
 	ks      *Keyspace
 	changes *Recorder // changes behind the frontier; the walk writes its operations there too
-	dbs     [Databases]*frontier
+	dbs     [Databases]*cursor
 	in      *inside // the large value that the frontier is in, nil: none
 	// held tells whether a running saga may have changed the key; nil: all keys.
 	held    func(k *Key) bool
@@ -33,7 +33,7 @@ type Walk struct {
 }
 
 // frontier is how far a walk is in a database.
-type frontier struct {
+type cursor struct {
 	pos uint64 // the walk has passed the keys before it
 	met int    // how many these are
 	// pending are keys that the walk has passed but not copied yet. The copy will get their values
@@ -47,7 +47,7 @@ type frontier struct {
 const (
 	// walkBatch is how many keys or elements the walk reads at a time, and maxBatches how many such
 	// batches a call of Next has at most.
-	walkBatch  = 128
+	scanBatch  = 128
 	maxBatches = 64
 	// insideFrom is from how many bytes on the frontier goes through a value.
 	insideFrom = 64 << 10
@@ -63,25 +63,25 @@ const (
 
 // NewWalk begins a walk over ks. held tells whether a running saga may have changed a key, or, with
 // nil, all keys. held itself may be nil if there are no sagas.
-func NewWalk(ks *Keyspace, held func(k *Key) bool) *Walk {
+func NewSnapshotScan(ks *Keyspace, held func(k *Key) bool) *SnapshotScan {
 	if held == nil {
 		held = func(*Key) bool { return false }
 	}
-	w := &Walk{ks: ks, held: held, changes: NewNotes(ks)}
+	w := &SnapshotScan{ks: ks, held: held, changes: NewNotes(ks)}
 	w.changes.held = held
 	w.changes.postpone = w.postpone
 	for db := range w.dbs {
-		w.dbs[db] = &frontier{}
+		w.dbs[db] = &cursor{}
 	}
 	w.end = ks.Observe(tail{w})
 	return w
 }
 
 // Close ends the walk.
-func (w *Walk) Close() { w.end() }
+func (w *SnapshotScan) Close() { w.end() }
 
 // Done is to be called after each command. It bounds the memory for changes.
-func (w *Walk) Done() {
+func (w *SnapshotScan) Done() {
 	if w.changes.weigh() > maxDue {
 		w.changes.settle()
 	}
@@ -89,7 +89,7 @@ func (w *Walk) Done() {
 
 // Free is to be called when a saga ends, for each key that it has locked, before another saga can
 // change the key. So a key is copied even if there is always a saga that holds it.
-func (w *Walk) Free(k *Key) {
+func (w *SnapshotScan) Free(k *Key) {
 	w.changes.free(k, true)
 	d := w.dbs[k.DB]
 	if _, isPending := d.busy[string(k.Name)]; isPending {
@@ -105,13 +105,13 @@ func (w *Walk) Free(k *Key) {
 }
 
 // Behind returns about how many bytes of changes wait for Next.
-func (w *Walk) Behind() int { return len(w.changes.ops) + w.changes.weigh() }
+func (w *SnapshotScan) Behind() int { return len(w.changes.ops) + w.changes.weigh() }
 
 // Sent returns how many keys were copied. A large value that is copied again counts again.
-func (w *Walk) Sent() int { return w.sent }
+func (w *SnapshotScan) Sent() int { return w.sent }
 
 // Left estimates how many keys are still to be copied. At 0 only changes are left.
-func (w *Walk) Left() (n int) {
+func (w *SnapshotScan) Left() (n int) {
 	for db, d := range w.dbs {
 		n += d.pending.len() + len(d.busy)
 		if d.pos < w.ks.scanEnd() && w.ks.Len(db) > 0 {
@@ -125,7 +125,7 @@ func (w *Walk) Left() (n int) {
 }
 
 // Lap returns 0 until the walk has passed all keys. Then it returns a number, which is another one each time that it has had to begin anew.
-func (w *Walk) Lap() uint64 {
+func (w *SnapshotScan) Lap() uint64 {
 	for _, d := range w.dbs {
 		if d.pos < w.ks.scanEnd() {
 			return 0
@@ -141,7 +141,7 @@ func (w *Walk) Lap() uint64 {
 // still tells that the keyspace will not change until the walk has ended: then Next also copies large
 // values that have changed too often. more tells whether another call would return more now: the walk
 // has not ended, and sagas do not hold all that is left.
-func (w *Walk) Next(most int, still bool) (ops []byte, more bool) {
+func (w *SnapshotScan) Next(most int, still bool) (ops []byte, more bool) {
 	if w.held(nil) {
 		return nil, false
 	}
@@ -167,7 +167,7 @@ func (w *Walk) Next(most int, still bool) (ops []byte, more bool) {
 // Finish copies what is left, as the keyspace does not change during the call, and tells whether the copy is exact
 // now. It is not while sagas hold something that the walk has not copied. write gets the operations, which are valid
 // during the call. With much left this takes long: see Left and Behind.
-func (w *Walk) Finish(write func(ops []byte)) (exact bool) {
+func (w *SnapshotScan) Finish(write func(ops []byte)) (exact bool) {
 	for {
 		ops, more := w.Next(maxAtOnce, true)
 		if len(ops) > 0 {
@@ -179,7 +179,7 @@ func (w *Walk) Finish(write func(ops []byte)) (exact bool) {
 }
 
 // step copies the next piece; false: there is none now.
-func (w *Walk) step(end int) bool {
+func (w *SnapshotScan) step(end int) bool {
 	if w.in != nil {
 		if w.stopped = w.held(&w.in.key); !w.stopped {
 			w.goInside(end)
@@ -205,11 +205,11 @@ func (w *Walk) step(end int) bool {
 
 // read moves the frontier over the next keys of a database, and copies them, until there are about end
 // bytes of operations. Keys that are large, or do not fit any more, become pending.
-func (w *Walk) read(db int, d *frontier, end int) {
+func (w *SnapshotScan) read(db int, d *cursor, end int) {
 	r := w.changes
 	before := len(r.ops)
 	w.refs = w.refs[:0]
-	d.pos = w.ks.dbs[db].scan(w.ks, d.pos, min(walkBatch, 1+(end-before)/max(w.each, 1)), func(r data.Ref) { w.refs = append(w.refs, r) })
+	d.pos = w.ks.dbs[db].scan(w.ks, d.pos, min(scanBatch, 1+(end-before)/max(w.each, 1)), func(r data.Ref) { w.refs = append(w.refs, r) })
 	d.met += len(w.refs)
 	for _, at := range w.refs {
 		k := Key{Name: w.ks.Arena.Key(at), DB: uint8(db)}
@@ -226,7 +226,7 @@ func (w *Walk) read(db int, d *frontier, end int) {
 }
 
 // isHeld tells whether a saga holds the key, which is then pending until that ends.
-func (w *Walk) isHeld(d *frontier, k *Key) bool {
+func (w *SnapshotScan) isHeld(d *cursor, k *Key) bool {
 	if !w.held(k) {
 		return false
 	}
@@ -238,7 +238,7 @@ func (w *Walk) isHeld(d *frontier, k *Key) bool {
 }
 
 // send copies a pending key as it is now.
-func (w *Walk) send(k *Key) {
+func (w *SnapshotScan) send(k *Key) {
 	d := w.dbs[k.DB]
 	switch r := w.ks.record(k); {
 	case w.isHeld(d, k):
@@ -256,7 +256,7 @@ func (w *Walk) send(k *Key) {
 
 // exceeds tells whether the value of record r has more than that many bytes, and the frontier can go
 // through it.
-func (w *Walk) exceeds(bytes int, r data.Ref) bool {
+func (w *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
 	if o := w.ks.Object(r); o != nil {
 		return o.MemBytes() > int64(bytes)
 	}
@@ -265,7 +265,7 @@ func (w *Walk) exceeds(bytes int, r data.Ref) bool {
 
 // postpone makes a key pending if its change is too large to be copied at once, and tells whether it
 // did.
-func (w *Walk) postpone(t *touched, r data.Ref) bool {
+func (w *SnapshotScan) postpone(t *touched, r data.Ref) bool {
 	if t.to-t.from <= maxAtOnce && !(t.whole && w.exceeds(maxAtOnce, r)) {
 		return false
 	}
@@ -285,13 +285,13 @@ func (w *Walk) postpone(t *touched, r data.Ref) bool {
 }
 
 // passed tells whether the walk has copied the key, so that its changes must follow.
-func (w *Walk) passed(k *Key) bool {
+func (w *SnapshotScan) passed(k *Key) bool {
 	d := w.dbs[k.DB]
 	_, busy := d.busy[string(k.Name)]
 	return k.position() < d.pos && !busy && !d.pending.has(k.Name) && !d.deferred.has(k.Name)
 }
 
 // within tells whether the frontier is in the key's value.
-func (w *Walk) within(k *Key) bool {
+func (w *SnapshotScan) within(k *Key) bool {
 	return w.in != nil && w.in.key.Hash == k.Hash && w.in.key.DB == k.DB && bytes.Equal(w.in.key.Name, k.Name)
 }

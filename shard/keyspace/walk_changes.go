@@ -6,7 +6,7 @@ import (
 )
 
 // tail records the changes behind a walk's frontier.
-type tail struct{ *Walk }
+type tail struct{ *SnapshotScan }
 
 var _ Observer = tail{}
 
@@ -113,7 +113,7 @@ func (w tail) Replaced(k *Key, of Sequenced, i int, val []byte) {
 // Flushed implements Observer. The walk begins anew in that database.
 func (w tail) Flushed(db int) {
 	w.changes.Flushed(db)
-	w.dbs[db] = &frontier{}
+	w.dbs[db] = &cursor{}
 	w.flushes++
 	if w.in != nil && int(w.in.key.DB) == db {
 		w.in = nil
@@ -124,7 +124,7 @@ func (w tail) Flushed(db int) {
 func (w tail) Swapped(a, b int) {
 	w.changes.Swapped(a, b)
 	w.dbs[a], w.dbs[b] = w.dbs[b], w.dbs[a]
-	for _, d := range []*frontier{w.dbs[a], w.dbs[b]} {
+	for _, d := range []*cursor{w.dbs[a], w.dbs[b]} {
 		for _, name := range slices.Sorted(maps.Keys(d.busy)) {
 			d.pending.add([]byte(name))
 		}

@@ -22,14 +22,14 @@ func scanPosition(h uint64) uint64 { return h >> (64 - data.ScanBits) }
 func newInside(ks *Keyspace, k Key, r data.Ref) *inside {
 	in := &inside{key: k}
 	if o := ks.Object(r); o != nil {
-		in.batch = min(walkBatch, 1+insideFrom*o.Len()/int(o.MemBytes()))
+		in.batch = min(scanBatch, 1+insideFrom*o.Len()/int(o.MemBytes()))
 	}
 	return in
 }
 
 // goInside copies the next part of a large value, until there are end bytes of operations. Each part
 // begins with the key and its expiry.
-func (w *Walk) goInside(end int) {
+func (w *SnapshotScan) goInside(end int) {
 	in, r, more := w.in, w.changes, false
 	at := w.ks.record(&in.key)
 	fresh := byte(1)
@@ -68,7 +68,7 @@ func (w *Walk) goInside(end int) {
 }
 
 // readElements copies the next elements of a table, and tells whether there are more.
-func (w *Walk) readElements(o Tabled) (more bool) {
+func (w *SnapshotScan) readElements(o Tabled) (more bool) {
 	in, a := w.in, w.ks.Arena
 	w.refs = w.refs[:0]
 	next, done := o.Table().Scan(a, w.ks.hash, in.pos, in.batch, func(r data.Ref) { w.refs = append(w.refs, r) })

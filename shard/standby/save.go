@@ -19,7 +19,7 @@ type saving struct {
 	shard int
 	epoch uint64
 	data  *replay.Data
-	walk  *keyspace.Walk
+	scan  *keyspace.SnapshotScan
 }
 
 // Sagas returns a frame with all that is known of sagas.
@@ -49,13 +49,13 @@ func (s *Standby) Save() (frame []byte, err error) {
 	frame = head(nil, frameOwn, 0)
 	s.err = s.log.DoAndWait(v.shard, func() {
 		v.data.Finish()
-		if v.walk.Left() > 0 {
-			ops, _ := v.walk.Next(saveChunk, false)
+		if v.scan.Left() > 0 {
+			ops, _ := v.scan.Next(saveChunk, false)
 			frame = append(head(frame, frameData, uint64(v.shard)), ops...)
 			return
 		}
 		frame = head(frame, frameExact, uint64(v.shard), v.epoch, uint64(v.data.KS.Now()), s.position)
-		v.walk.Finish(func(ops []byte) { frame = append(frame, ops...) }) // it is exact, as a copy has no sagas that hold keys
+		v.scan.Finish(func(ops []byte) { frame = append(frame, ops...) }) // it is exact, as a copy has no sagas that hold keys
 		v.data.Unsaved = false
 	})
 	if !v.data.Unsaved {
@@ -81,7 +81,7 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 		if d := s.log.Data(n, epoch); d.Unsaved {
 			s.err = s.log.DoAndWait(n, func() {
 				d.Finish()
-				s.saving = &saving{n, epoch, d, keyspace.NewWalk(d.KS, nil)}
+				s.saving = &saving{n, epoch, d, keyspace.NewSnapshotScan(d.KS, nil)}
 				frame = append(head(head(nil, frameOwn, 0), frameBegin, uint64(n)), origin(d.KS.Origin())...)
 			})
 			break
@@ -92,7 +92,7 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 
 func (s *Standby) endSaving() {
 	if v := s.saving; v != nil {
-		s.saving, s.err = nil, cmp.Or(s.err, s.log.DoAndWait(v.shard, v.walk.Close))
+		s.saving, s.err = nil, cmp.Or(s.err, s.log.DoAndWait(v.shard, v.scan.Close))
 	}
 }
 
