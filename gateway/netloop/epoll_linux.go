@@ -303,7 +303,7 @@ func (l *loop) turn(n int) {
 			break
 		}
 	}
-	mayYield := l.driver.handler.Turn(l.worker)
+	mayYield := l.driver.handler.EndIteration(l.worker)
 	l.yielder.mayYield = l.letGo() && mayYield
 }
 
@@ -358,7 +358,7 @@ func (l *loop) event(ev *unix.EpollEvent) {
 		}
 	}
 	if g := l.driver.nesting.nested.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
-		g.runTurn()
+		g.runIteration()
 	}
 }
 
@@ -426,7 +426,7 @@ func (l *loop) shutdown() {
 	l.runPosted()
 	l.letGo()
 	l.closeAll()
-	l.driver.handler.Turn(l.worker)
+	l.driver.handler.EndIteration(l.worker)
 	l.end()
 	// Connections that the accepting loop handed over meanwhile.
 	for _, f := range l.posted {

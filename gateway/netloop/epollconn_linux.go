@@ -66,7 +66,7 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
 	}
 	l.opened = max(l.opened+1, 1) // 0 is for descriptors that are not connections
 	c := &epollConn{loop: l, sock: fd, generation: l.opened}
-	c.drv, c.worker, c.gate, c.turns = c, l.worker, &l.driver.gate, true
+	c.drv, c.worker, c.gate, c.flushesPerIteration = c, l.worker, &l.driver.gate, true
 	if tls != nil {
 		c.tls, tls.sock = tls, fd
 		c.readable = true // the handshake may have read input

@@ -39,8 +39,8 @@ func TestOutOfFiles(t *testing.T) {
 		before := h.turns.Load()
 		const watched = 10 * acceptRest
 		time.Sleep(watched)
-		if turns := h.turns.Load() - before; turns > 10*int64(watched/acceptRest) {
-			t.Errorf("%d turns while there was nothing to do", turns)
+		if iterations := h.turns.Load() - before; iterations > 10*int64(watched/acceptRest) {
+			t.Errorf("%d turns while there was nothing to do", iterations)
 		}
 		restore()
 		for _, c := range clients {

@@ -31,12 +31,12 @@ type outlet struct {
 	// call returns; otherwise Flush sends it.
 	W reply.Writer
 
-	gate   *Gate
-	unsent atomic.Int64
-	passed int             // how much of W the socket may have: it did not take it at once
-	held   *changelog.Held // output that waits for the log, nil: none does
-	listed bool            // it will be looked at when more is safe
-	turns  bool            // the log's readers get all there is at the end of the turn, see letGo
+	gate                *Gate
+	unsent              atomic.Int64
+	passed              int             // how much of W the socket may have: it did not take it at once
+	held                *changelog.Held // output that waits for the log, nil: none does
+	listed              bool            // it will be looked at when more is safe
+	flushesPerIteration bool            // the log's readers get all there is at the end of the turn, see letGo
 	// Apart says that the output is frames, each of which waits only for what it depends on
 	// itself: Hold is called after each.
 	Apart bool
@@ -49,7 +49,7 @@ func (o *outlet) waits() bool { return o.held != nil || o.W.After != 0 }
 // readers get what there is before that: with one that has it safe at once nobody waits. It
 // returns up to where the log is safe.
 func (o *outlet) sift() (committed uint64) {
-	if o.turns {
+	if o.flushesPerIteration {
 		o.gate.Log.FlushIfLocal()
 	} else {
 		o.gate.Log.Pass()

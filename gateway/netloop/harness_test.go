@@ -67,7 +67,7 @@ type echo struct {
 
 func (h *house) NewWorker() any { return new(int) }
 
-func (h *house) Turn(any) (mayYield bool) {
+func (h *house) EndIteration(any) (mayYield bool) {
 	h.turns.Add(1)
 	return true
 }

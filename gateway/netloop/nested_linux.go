@@ -24,12 +24,12 @@ const (
 type nesting struct {
 	nested atomic.Pointer[nested]
 	// turns grows at the begin and at the end of each turn, so it is odd during one. It stays odd when the loop has ended.
-	turns atomic.Uint64
+	iterations atomic.Uint64
 }
 
 // step counts the begin or the end of a turn.
 func (h *nesting) step() {
-	h.turns.Add(1)
+	h.iterations.Add(1)
 	if in := h.nested.Load(); in != nil && in.parked.Load() {
 		in.stir()
 	}
@@ -65,7 +65,7 @@ func (in *nested) stir() {
 }
 
 // runTurn runs a turn of the nested loop. The outer loop calls it when the nested loop has events.
-func (in *nested) runTurn() {
+func (in *nested) runIteration() {
 	if in.wanted.Load() || !in.running.TryLock() {
 		return
 	}
@@ -84,7 +84,7 @@ func (in *nested) runTurn() {
 
 // run is the nested loop's own goroutine.
 func (in *nested) run() {
-	l, turns := in.loop, &in.outer.driver.nesting.turns
+	l, iterations := in.loop, &in.outer.driver.nesting.iterations
 	defer l.driver.done.Done()
 	in.running.Lock()
 	defer in.running.Unlock()
@@ -93,7 +93,7 @@ func (in *nested) run() {
 	for !l.stopping {
 		if len(l.again.conns) > 0 {
 			busy = time.Now()
-		} else if turns.Load() != stuck && time.Since(busy) > busyFor && in.quick() {
+		} else if iterations.Load() != stuck && time.Since(busy) > busyFor && in.quick() {
 			stuck = in.standBy()
 		}
 		if !l.stopping {
@@ -108,25 +108,25 @@ func (in *nested) standBy() (stuck uint64) {
 	in.wanted.Store(false)
 	in.running.Unlock()
 	defer in.running.Lock()
-	turns := &in.outer.driver.nesting.turns
+	iterations := &in.outer.driver.nesting.iterations
 	if !in.watch(unix.EPOLL_CTL_ADD) { // which reports what is ready already
-		return turns.Load()
+		return iterations.Load()
 	}
 	defer in.watch(unix.EPOLL_CTL_DEL)
 	tick := time.NewTimer(heldUp)
 	defer tick.Stop()
 	for !in.wanted.Load() {
-		seen := turns.Load()
+		seen := iterations.Load()
 		tick.Reset(heldUp)
 		select {
 		case <-in.stirred:
 			continue
 		case <-tick.C:
 		}
-		if seen%2 == 1 && turns.Load() == seen {
+		if seen%2 == 1 && iterations.Load() == seen {
 			return seen
 		}
-		if in.parked.Store(true); turns.Load() == seen { // an idle node is not woken for this
+		if in.parked.Store(true); iterations.Load() == seen { // an idle node is not woken for this
 			<-in.stirred
 		}
 		in.parked.Store(false)

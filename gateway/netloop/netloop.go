@@ -59,7 +59,7 @@ type Handler interface {
 	// Turn is called at the end of each turn of a loop, before it waits for events again.
 	// mayYield tells that none of the loop's clients waits for a reply from elsewhere, so that
 	// the loop may yield its processor for a moment to let more commands come.
-	Turn(worker any) (mayYield bool)
+	EndIteration(worker any) (mayYield bool)
 	// Arrived gets the input of several connections of a loop before the first of them is
 	// served. It must not keep the list, nor the input.
 	Arrived(worker any, list []Arrival)

@@ -179,7 +179,7 @@ func (c *portableConn) run() {
 		c.sides.Go(c.reader)
 	}
 	for !c.closed {
-		h.Turn(c.worker)
+		h.EndIteration(c.worker)
 		select {
 		case <-c.wake:
 			c.turn()
@@ -188,7 +188,7 @@ func (c *portableConn) run() {
 			c.shut()
 		}
 	}
-	h.Turn(c.worker)
+	h.EndIteration(c.worker)
 	c.linger()
 	c.sides.Wait()
 }
@@ -207,7 +207,7 @@ func (c *portableConn) linger() {
 		for _, f := range posted {
 			f()
 		}
-		c.driver.handler.Turn(c.worker)
+		c.driver.handler.EndIteration(c.worker)
 	}
 }
 

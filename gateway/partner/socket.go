@@ -17,7 +17,7 @@ type Handler struct{}
 func (Handler) NewWorker() any { return nil }
 
 // Turn implements netloop.Handler.
-func (Handler) Turn(any) bool { return false }
+func (Handler) EndIteration(any) bool { return false }
 
 // Arrived implements netloop.Handler.
 func (Handler) Arrived(any, []netloop.Arrival) {}

@@ -188,7 +188,7 @@ func (l *Loop) Emit() (sends bool) {
 }
 
 // Turn sends what was written to the loop's streams. It must be called at the end of each turn.
-func (l *Loop) Turn() {
+func (l *Loop) EndIteration() {
 	for {
 		l.Emit()
 		l.send()

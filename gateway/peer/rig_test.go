@@ -128,8 +128,8 @@ func (n *node) NewWorker() any { return &nodeLoop{n.net.NewLoop()} }
 // Arrived implements netloop.Handler.
 func (n *node) Arrived(any, []netloop.Arrival) {}
 
-func (n *node) Turn(worker any) (mayYield bool) {
-	worker.(*nodeLoop).loop.Turn()
+func (n *node) EndIteration(worker any) (mayYield bool) {
+	worker.(*nodeLoop).loop.EndIteration()
 	return false
 }
 

@@ -192,7 +192,7 @@ func (r *router) answer(out *reply.Writer, then func(*reply.Writer)) {
 			r.ended()
 			s.Replies.settle()
 		}
-		s.endTurn()
+		s.endIteration()
 	}
 }
 
@@ -271,7 +271,7 @@ func (s *Session) answer(out *reply.Writer) {
 		}
 	}
 	s.Replies.settle()
-	s.endTurn()
+	s.endIteration()
 }
 
 // ended ends the timing of the command that the client has waited for.

@@ -74,7 +74,7 @@ func (c *client) run(in []byte) []byte {
 		}
 		in = in[n:]
 	}
-	c.server.Turn(c.worker)
+	c.server.EndIteration(c.worker)
 	return c.conn.W.Buf
 }
 

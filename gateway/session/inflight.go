@@ -106,7 +106,7 @@ func (f *inflight) Emit() {
 		r.holding = false
 		s.Conn.Resume()
 		r.settle()
-		s.endTurn()
+		s.endIteration()
 	}
 	s.Conn.Flush()
 	s.closeOverLimit()

@@ -19,7 +19,7 @@ import (
 
 // endTurn ends the session's turn: it updates Info, and closes the connection if it has too much
 // unsent output.
-func (s *Session) endTurn() {
+func (s *Session) endIteration() {
 	if s.posts.stale.some.Load() {
 		s.flushInvalidations()
 	}

@@ -48,7 +48,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	s.router.unlockShard()
 	s.w.prefetched.end()
 	s.input.size = 0
-	s.endTurn()
+	s.endIteration()
 	return consumed
 }
 

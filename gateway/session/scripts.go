@@ -131,5 +131,5 @@ func (r *router) redo(cmd *command.Info, args [][]byte) {
 	if !s.Conn.Paused() {
 		s.Replies.settle()
 	}
-	s.endTurn()
+	s.endIteration()
 }

@@ -363,12 +363,12 @@ func (srv *Server) NewWorker() any {
 func LoopOf(w any) *peer.Loop { return w.(*worker).loop }
 
 // Turn implements netloop.Handler.
-func (srv *Server) Turn(w any) (mayYield bool) {
+func (srv *Server) EndIteration(w any) (mayYield bool) {
 	wk := w.(*worker)
 	wk.begin()
 	wk.timed = false
 	if wk.loop != nil {
-		wk.loop.Turn()
+		wk.loop.EndIteration()
 	}
 	if wk.commands > 0 || wk.errors > 0 {
 		srv.flush(wk)

@@ -15,8 +15,8 @@ type overhearing struct {
 	mayYield atomic.Bool
 }
 
-func (o *overhearing) Turn(w any) bool {
-	now := o.Server.Turn(w)
+func (o *overhearing) EndIteration(w any) bool {
+	now := o.Server.EndIteration(w)
 	o.mayYield.Store(now)
 	return now
 }
