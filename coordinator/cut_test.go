@@ -68,7 +68,7 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 		}
 		return false
 	})
-	p.cutFor(reachPatience)
+	p.cutFor(connectTimeoutMillis)
 	r.ticking()
 	r.until("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied; got != "-"+string(saga.ErrUnknown) {
@@ -121,7 +121,7 @@ func TestCutBeforeTheSaga(t *testing.T) {
 		r.on(here, func(e *engine.Engine) { locked = e.AnyLocked() })
 		return locked
 	})
-	p.cutFor(reachPatience)
+	p.cutFor(connectTimeoutMillis)
 	r.ticking()
 	r.until("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied + r.submit(r.call([]string{"MGET", r.nameAt(here)})); got != "-"+string(saga.ErrDown)+"*1 $-1" {
@@ -138,7 +138,7 @@ func TestOfferOutlastsACut(t *testing.T) {
 		e.KS.Key(&k, 0, []byte(name))
 		e.Wait(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
 	})
-	p.cutFor(reachPatience)
+	p.cutFor(connectTimeoutMillis)
 	r.single("RPUSH", name, "x")
 	r.ticking()
 	if got := r.submit(r.call([]string{"LMPOP", "1", name, "LEFT"})); !strings.HasSuffix(got, "$1 x") {

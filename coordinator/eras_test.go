@@ -121,7 +121,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
 	var runs []*engine.SagaRequest
 	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
-	p.cutFor(reachPatience)
+	p.cutFor(connectTimeoutMillis)
 	r.ticking()
 	<-done
 	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })

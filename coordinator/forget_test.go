@@ -93,7 +93,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 	})
 	h.allVote()
 	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
-	p.cutFor(reachPatience)
+	p.cutFor(connectTimeoutMillis)
 	if h.ticks() < 5 {
 		t.Fatal("eras do not go on")
 	}

@@ -63,7 +63,7 @@ func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.In
 		return nil
 	case cutOff(n.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
-	case n.peers.Suspected(to), n.base.Now()-o.Now > reachPatience:
+	case n.peers.Suspected(to), n.base.Now()-o.Now > connectTimeoutMillis:
 		return away(topo, to, o, engine.ResponseUnreachable)
 	}
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
@@ -71,7 +71,7 @@ func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.In
 
 // cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
 // will take it over, and nothing is to wait for it. It says nothing of what that node has done.
-func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= reachPatience }
+func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= connectTimeoutMillis }
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
@@ -92,7 +92,7 @@ func moved(o *engine.SagaRequest) *engine.SagaResponse {
 
 // reachPatience is how long after its call a saga waits for a stream to a node that is not
 // suspected, and how long the way to one is lost before it is cutOff, in milliseconds.
-const reachPatience = 5000
+const connectTimeoutMillis = 5000
 
 // Order carries out an order of another node, and returns the answer if that is known at
 // once.

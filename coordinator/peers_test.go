@@ -169,11 +169,11 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 		t.Errorf("of a suspected node: %+v", a)
 	}
 	p.suspected = false
-	now -= reachPatience + 1000
+	now -= connectTimeoutMillis + 1000
 	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
 		t.Errorf("of a node without a way for long: %+v", a)
 	}
-	p.unreached = reachPatience
+	p.unreached = connectTimeoutMillis
 	if a := order(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
 		t.Errorf("of a node that is cut off: %+v", a)
 	}

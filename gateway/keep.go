@@ -185,7 +185,7 @@ func (k *keeper) stop() {
 }
 
 // sealFor is how long a node that ends waits for sagas and scripts that are under way.
-const sealFor = 10 * time.Second
+const sealTimeout = 10 * time.Second
 
 // wants tells whether the settings want the last node to save the keys.
 func (k *keeper) wants() bool {
@@ -209,7 +209,7 @@ func (k *keeper) last(ctx context.Context) (err error) {
 			shard.Unseal(shards)
 		}
 	}()
-	if err := shard.Seal(ctx, sealFor, shards); err != nil {
+	if err := shard.Seal(ctx, sealTimeout, shards); err != nil {
 		return err
 	}
 	k.stopSaving() // It has an older snapshot, and no later save can take one from sealed shards.
@@ -231,7 +231,7 @@ func awaitOpen(ctx context.Context, g *Gateway) {
 	if g.member == nil {
 		return
 	}
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealFor; time.Sleep(time.Millisecond) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealTimeout; time.Sleep(time.Millisecond) {
 		d := g.member.Topology()
 		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }) {
 			return

@@ -123,7 +123,7 @@ type proposal struct {
 }
 
 // proposeFor is how long one proposal may take. The engine repeats it.
-const proposeFor = 2 * time.Second
+const proposalTimeout = 2 * time.Second
 
 // propose asks the catalog to end the move, unless the same proposal is running. The answer is the next directory.
 func (v *mover) propose(move uint64, commit bool) {
@@ -134,7 +134,7 @@ func (v *mover) propose(move uint64, commit bool) {
 	if v.decide == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(v.ctx, proposeFor)
+	ctx, cancel := context.WithTimeout(v.ctx, proposalTimeout)
 	p := &proposal{move: move, commit: commit, cancel: cancel}
 	v.proposal = p
 	v.done.Go(func() {

@@ -241,7 +241,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	began := time.Now()
 	s.nodes[0].Suspect(2, true)
 	s.eventually("the move is given up", phase("aborting"))
-	if took := time.Since(began).Milliseconds(); took >= migrate.SealLimit/2 {
+	if took := time.Since(began).Milliseconds(); took >= migrate.SealTimeout/2 {
 		t.Errorf("that took %d ms", took)
 	}
 	s.nodes[0].Suspect(2, false)

@@ -36,8 +36,8 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	patience := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
-	defer patience.Stop()
+	timeout := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
 	if err := m.Cluster.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNobodyStays) {
 		return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
 	} else if err != nil {
@@ -53,7 +53,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 		}
 		err := errors.New("other nodes are to have shards back first")
 		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
-			patience.Reset(switchoverTimeout)
+			timeout.Reset(switchoverTimeout)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {
 			if err = p.Give(ctx, 0, own, true); err == nil {

@@ -247,12 +247,12 @@ func changesSince(now, saved uint64) uint64 {
 }
 
 // publishFor is how long the catalog is waited for.
-const publishFor = 5 * time.Second
+const publishTimeout = 5 * time.Second
 
 // publish stores settings about saves, given as pairs of name and value, in the catalog and on this node.
 func (k *keeper) publish(ctx context.Context, pairs ...string) {
 	if m := k.g.member; m != nil {
-		ctx, cancel := context.WithTimeout(ctx, publishFor)
+		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 		defer cancel()
 		if err := m.SetSettings(ctx, pairs...); err != nil {
 			k.g.log.Warn("other nodes do not know that the keys were saved", "file", k.Path(), "error", err)

@@ -75,7 +75,7 @@ const (
 	// errShutdown is Redis's for clients whose SHUTDOWN was aborted.
 	errShutdown reply.Error = "ERR Errors trying to SHUTDOWN. Check logs."
 	// stayFor is how long a node whose shutdown has failed tries to tell the catalog that it stays.
-	stayFor = 10 * time.Second
+	cancelLeaveTimeout = 10 * time.Second
 	// insistFor is how long after a failure to save the keys another signal ends the node all the same.
 	insistFor = 10 * time.Second
 )
@@ -329,7 +329,7 @@ func (s *shutdown) stay(m *member) {
 	if m == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), stayFor)
+	ctx, cancel := context.WithTimeout(context.Background(), cancelLeaveTimeout)
 	defer cancel()
 	if err := m.Stay(ctx); err != nil {
 		s.tell("The cluster still takes this node for one that leaves (%v).", err)

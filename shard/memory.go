@@ -136,8 +136,8 @@ func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 }
 
 // Keep evicts keys while the node has more in use than it may, for about as long as patience says.
-func (m *Memory) Keep(o *engine.Eviction, patience time.Duration) {
-	for end := time.Now().Add(patience); m.MakeRoom(nil, o) == Scarce && time.Now().Before(end); {
+func (m *Memory) Keep(o *engine.Eviction, timeout time.Duration) {
+	for end := time.Now().Add(timeout); m.MakeRoom(nil, o) == Scarce && time.Now().Before(end); {
 		runtime.Gosched() // event loops come first
 	}
 }
@@ -190,13 +190,13 @@ const (
 	busyNap     = 50 * time.Microsecond
 )
 
-func (v *evictor) run(began time.Time, patience time.Duration) Room {
+func (v *evictor) run(began time.Time, timeout time.Duration) Room {
 	evicted, inVain, surveys := 0, 0, 0
 	for v.Over() {
 		switch {
 		case v.one():
 			inVain, surveys = 0, 0
-			if evicted++; evicted%evictionsPerLook == 0 && time.Since(began) > patience {
+			if evicted++; evicted%evictionsPerLook == 0 && time.Since(began) > timeout {
 				return Scarce
 			}
 		case inVain < maxInVain:

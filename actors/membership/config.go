@@ -81,7 +81,7 @@ type Timing struct {
 	Rejoin time.Duration
 	// Patience is how long a port that answers nothing sensible may be a node that
 	// is only slow, when nodes on one machine look for each other.
-	Patience time.Duration
+	DiscoveryTimeout time.Duration
 }
 
 const (
@@ -104,15 +104,15 @@ const (
 	leavePropagation = 300 * time.Millisecond
 	// bindPatience is how long a port that was asked for may still be somebody
 	// else's: the process before, or a node that holds it while it founds a cluster.
-	bindPatience = 2 * time.Second
+	bindTimeout = 2 * time.Second
 )
 
 func (t Timing) withDefaults() Timing {
 	return Timing{
-		Reap:      cmp.Or(t.Reap, 24*time.Hour),
-		ReapEvery: cmp.Or(t.ReapEvery, 15*time.Second),
-		Rejoin:    cmp.Or(t.Rejoin, 5*time.Second),
-		Patience:  cmp.Or(t.Patience, 2*time.Second),
+		Reap:             cmp.Or(t.Reap, 24*time.Hour),
+		ReapEvery:        cmp.Or(t.ReapEvery, 15*time.Second),
+		Rejoin:           cmp.Or(t.Rejoin, 5*time.Second),
+		DiscoveryTimeout: cmp.Or(t.DiscoveryTimeout, 2*time.Second),
 	}
 }
 

@@ -164,7 +164,7 @@ func (l *lookout) open(port int, addr string) bool {
 		l.ports[port] = s
 	}
 	definite := errors.As(err, &refusal) || errors.Is(err, auth.ErrMismatch)
-	if !definite && time.Since(s.since) < l.m.conf.Timing.Patience {
+	if !definite && time.Since(s.since) < l.m.conf.Timing.DiscoveryTimeout {
 		return true
 	}
 	switch {

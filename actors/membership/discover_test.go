@@ -172,7 +172,7 @@ func TestPortsForOtherThings(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = l.Close() })
 		c := config(t, base, name)
-		c.ActorPort, c.Timing.Patience = base+actors, time.Hour
+		c.ActorPort, c.Timing.DiscoveryTimeout = base+actors, time.Hour
 		return start(t, c)
 	}
 	low, high := with("low", 0), with("high", 4)

@@ -49,7 +49,7 @@ func config(t *testing.T, base int, name string) Config {
 	return Config{
 		Name: name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
 		ClientPort: 6380, ActorPort: 7950, PeerPort: 7960, Zone: "north", Secret: testSecret,
-		Timing: Timing{Rejoin: 300 * time.Millisecond, Patience: 500 * time.Millisecond},
+		Timing: Timing{Rejoin: 300 * time.Millisecond, DiscoveryTimeout: 500 * time.Millisecond},
 	}
 }
 

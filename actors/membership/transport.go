@@ -81,7 +81,7 @@ func (t *transport) listenForDiscovery(c *Config) int {
 // listen takes the configured port, or the next free one from the first on.
 func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error) {
 	if c.Port != 0 {
-		deadline := time.Now().Add(bindPatience)
+		deadline := time.Now().Add(bindTimeout)
 		for {
 			t, err := newTransport(c, c.Port, logger, r)
 			if err == nil {
@@ -90,7 +90,7 @@ func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error
 			if !inUse(err) || time.Now().After(deadline) {
 				return nil, 0, fmt.Errorf("the gossip port: %w", err)
 			}
-			time.Sleep(bindPatience / 40)
+			time.Sleep(bindTimeout / 40)
 		}
 	}
 	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {

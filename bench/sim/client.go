@@ -117,7 +117,7 @@ func (c *client) begin(o *op) {
 		o.at.submit(o, c.w.call(o, info))
 	}
 	o.at.after(c.w.delay(), func() { c.connTo(o.at).read(0, take) })
-	c.hurry(o, c.w.now+c.w.o.Patience)
+	c.hurry(o, c.w.now+c.w.o.ReplyTimeout)
 }
 
 // hurry looks at a time whether the client still waits. What its node is paused for
@@ -126,8 +126,8 @@ func (c *client) hurry(o *op, at int64) {
 	c.w.after(at-c.w.now, func() {
 		switch {
 		case c.op != o || c.claim != nil || o.at.dead:
-		case o.at.node.pausedUntil+c.w.o.Patience > at:
-			c.hurry(o, o.at.node.pausedUntil+c.w.o.Patience)
+		case o.at.node.pausedUntil+c.w.o.ReplyTimeout > at:
+			c.hurry(o, o.at.node.pausedUntil+c.w.o.ReplyTimeout)
 		default:
 			c.w.stuck("too long")
 		}

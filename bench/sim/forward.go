@@ -25,13 +25,13 @@ type forwarded struct {
 
 // How long a command looks for its shard, and how often, as in gateway/session.
 const (
-	routePatience = 5000
-	lastRetry     = 50
+	routeTimeout = 5000
+	lastRetry    = 50
 )
 
 // forward sends a command on one key to its shard.
 func (p *process) forward(o *op, info *command.Info) {
-	f := &forwarded{p: p, op: o, cmd: info, deadline: p.w.now + routePatience, wait: 1}
+	f := &forwarded{p: p, op: o, cmd: info, deadline: p.w.now + routeTimeout, wait: 1}
 	f.send()
 }
 

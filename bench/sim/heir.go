@@ -15,7 +15,7 @@ import (
 // coroutine. Meanwhile the heir serves, may fail, and follows no further directory.
 
 // shareFor is how long an heir waits for a holder's answer.
-const shareFor = 1000
+const shareTimeout = 1000
 
 // heir is a process while it takes over from others.
 type promotion struct {
@@ -241,7 +241,7 @@ func (h holder) Request(s *takeover.Share, inherits bool) (answer takeover.Share
 			p.run(over)
 		}
 	})
-	p.after(shareFor, func() {
+	p.after(shareTimeout, func() {
 		if waits && h.l.questions > 0 {
 			w.Stats.Outrun++
 		}

@@ -149,7 +149,7 @@ func has(epochs map[int]uint64, shards []directory.Kept) bool {
 func (o *replicaSender) startSwitchover(shards []directory.Kept, lent bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
-	p.switchover = &switchover{to: o, shards: shards, lent: lent, until: w.now + exchangePatience}
+	p.switchover = &switchover{to: o, shards: shards, lent: lent, until: w.now + switchoverTimeout}
 	p.switchover.each(p, engine.ForNode.Seal)
 	if p.mishap || !w.chance(mishaps) {
 		return

@@ -20,7 +20,7 @@ type move struct {
 const (
 	moveTick = 20
 	// sealPatience is how long a shard is held back for sagas that do not end.
-	sealPatience = 2000
+	sealTimeout = 2000
 )
 
 func (p *process) moving() bool {
@@ -72,7 +72,7 @@ func (m *move) tick(p *process) {
 	case e.Sealed():
 		m.send(p)
 	}
-	if !m.asked && p.w.now-m.since > sealPatience {
+	if !m.asked && p.w.now-m.since > sealTimeout {
 		m.giveUp = true
 		p.w.arbiter.end(p, m, false)
 	}

@@ -25,7 +25,7 @@ type exchange struct {
 
 // exchangePatience is how long shards are sealed for an exchange that does not come about, and how long a node waits for its
 // sagas before it ends.
-const exchangePatience = 500
+const switchoverTimeout = 500
 
 // rest begins to give back what was lent, or else a planned stop.
 func (w *World) gracefulRestart() {
@@ -72,7 +72,7 @@ func (x *exchange) tick() {
 	switch {
 	case x.decided:
 		return
-	case w.now-x.since > exchangePatience:
+	case w.now-x.since > switchoverTimeout:
 		x.decided, w.arbiter.exchange = true, nil
 		p.run(func() { x.each(func(s *shardNode) { s.take(s.engine.Unseal) }) })
 		return
@@ -124,7 +124,7 @@ func (x *exchange) end() {
 	p, w := x.from, x.from.w
 	p.after(moveTick, func() {
 		switch busy := p.sagas.Live() > 0 || p.env.Topology.Load().Epoch < w.arbiter.topo.Epoch; {
-		case busy && w.now-x.since < exchangePatience:
+		case busy && w.now-x.since < switchoverTimeout:
 			x.end()
 		case !w.calm && p.node.mayFail():
 			p.node.crash(w.between(50, downMost))

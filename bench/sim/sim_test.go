@@ -209,11 +209,11 @@ var arrows = []struct {
 	{"node for good", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, forever }, func(s *Stats) int { return s.Crashes }},
 	{"node with a disk", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Disks = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
 	{"node with a disk for good", func(o *Options, at int) {
-		o.CrashAt, o.CrashNode, o.DownFor, o.Disks, o.Patience = at, true, forever, true, 15_000
+		o.CrashAt, o.CrashNode, o.DownFor, o.Disks, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
 	{"node with a copy", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
 	{"node with a copy for good", func(o *Options, at int) {
-		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated, o.Patience = at, true, forever, true, 15_000
+		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
 	{"all nodes", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.CrashAll, o.DownFor, o.Disks = at, true, true, 1000, true
@@ -228,7 +228,7 @@ func TestEveryArrow(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			for seed := range *worlds {
 				o := Options{
-					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, Think: 20, Patience: 5000, Seed: *first + uint64(seed),
+					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, Think: 20, ReplyTimeout: 5000, Seed: *first + uint64(seed),
 				}
 				for at := 1; !t.Failed(); at++ {
 					a.cut(&o, at)

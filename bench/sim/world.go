@@ -68,7 +68,7 @@ type Options struct {
 	Arrow
 	// Patience is how long any client may wait for a reply, in milliseconds, while its
 	// node runs. 0: patience.
-	Patience int64
+	ReplyTimeout int64
 	// Trace, if not nil, is told what happens.
 	Trace func(line string)
 }
@@ -113,7 +113,7 @@ const (
 	// healLimit is how long it may take in a whole world, once nothing goes wrong any more, until all shards are open and have their copies.
 	healLimit = 10e3
 	// patience is how long any client may wait for a reply, faults or not.
-	patience = 60e3
+	defaultReplyTimeout = 60e3
 	// lifetime bounds a world.
 	lifetime = 3600e3
 )
@@ -239,8 +239,8 @@ func NewWorld(o Options) *World {
 		nodes: make([]*node, o.Nodes+1),
 	}
 	w.net.w, w.arbiter.w = w, w
-	if o.Patience == 0 {
-		w.o.Patience = patience
+	if o.ReplyTimeout == 0 {
+		w.o.ReplyTimeout = defaultReplyTimeout
 	}
 	if o.Faults.Blackout > 0 {
 		w.ledger = newLedger(w)

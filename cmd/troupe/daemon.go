@@ -21,7 +21,7 @@ const (
 	// serving is the line by which that process tells that it has started.
 	serving = "\x00\n"
 	// daemonPatience is how long it is waited for. A node may wait for others that are started only after it.
-	daemonPatience = 10 * time.Second
+	daemonStartTimeout = 10 * time.Second
 )
 
 // whyForeground returns why the process must not end while the node runs, "" if it may.
@@ -50,7 +50,7 @@ func daemonize(out io.Writer) error {
 	child := exec.Command(program, append(os.Args[1:], "--"+daemonFlag)...)
 	child.Args[0], child.Stdout, child.Stderr = os.Args[0], w, w
 	detach(child)
-	if err := cmp.Or(child.Start(), w.Close(), r.SetReadDeadline(time.Now().Add(daemonPatience))); err != nil {
+	if err := cmp.Or(child.Start(), w.Close(), r.SetReadDeadline(time.Now().Add(daemonStartTimeout))); err != nil {
 		return fmt.Errorf("--daemonize: %w", err)
 	}
 	for said := bufio.NewReader(r); ; {

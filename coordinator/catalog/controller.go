@@ -22,7 +22,7 @@ const (
 	// busyTime is slopeTime for uneven numbers of commands. A short burst would be over before its shards have moved.
 	busyTime = 30_000
 	// voterPatience is how long a voter may be down before another member replaces it.
-	voterPatience = 5000
+	voterReplaceTimeout = 5000
 	// farewell is how long a learner that has left the cluster stays in the raft group, so that it learns of that.
 	farewell = 2000
 )

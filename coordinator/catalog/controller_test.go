@@ -115,7 +115,7 @@ func TestVoters(t *testing.T) {
 		control, raft := NewController(0), group("a", c.raft)
 		here := func(who string) bool { return !strings.Contains(c.down, who[:1]) }
 		control.Decide(s, View{Raft: raft, Alive: here})
-		now := int64(voterPatience + farewell)
+		now := int64(voterReplaceTimeout + farewell)
 		control.issued = map[string]int64{}
 		got := control.Decide(s, View{Now: now, Raft: raft, Alive: here})
 		for i, a := range got {
@@ -178,10 +178,10 @@ func TestVotersHavePatience(t *testing.T) {
 		}
 	}
 	at(1000, "")
-	at(1000+voterPatience-1, "")
-	at(1000+voterPatience, "add voter 100")
-	at(1001+voterPatience, "") // asked for
-	at(1000+voterPatience+proposeAgain, "add voter 100")
+	at(1000+voterReplaceTimeout-1, "")
+	at(1000+voterReplaceTimeout, "add voter 100")
+	at(1001+voterReplaceTimeout, "") // asked for
+	at(1000+voterReplaceTimeout+proposeAgain, "add voter 100")
 	apply(NewUp(s.ByID(id("b")), 0, 1))
 	at(20000, "")
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))

@@ -140,7 +140,7 @@ func (c *Controller) candidates(s *State, v View) (all []candidate) {
 		}
 		if p.Voter {
 			down, dead := c.downSince[m.RaftID]
-			dead = dead && v.Now-down >= voterPatience
+			dead = dead && v.Now-down >= voterReplaceTimeout
 			all = append(all, candidate{m, true, p.ID == v.Raft.Self, dead})
 		} else if v.alive(m) && ready(v, p) {
 			all = append(all, candidate{m, false, false, false})

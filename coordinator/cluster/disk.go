@@ -35,16 +35,16 @@ func (c *Cluster) storedShards() (all []directory.Kept) {
 }
 
 // readPatience is how long a node that starts waits for a leader of the catalog, each time that it asks to join. One that was removed hears of none.
-const readPatience = time.Second
+const readIndexTimeout = time.Second
 
 // caughtUp tells whether this node has all entries of the catalog so far.
 func (c *Cluster) caughtUp(ctx context.Context) bool {
-	read := func(patience time.Duration) bool {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	read := func(timeout time.Duration) bool {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return c.raft().ReadIndex(ctx) == nil
 	}
-	return read(readPatience) || c.raft().Status().Leader != 0 && read(proposePatience)
+	return read(readIndexTimeout) || c.raft().Status().Leader != 0 && read(proposeTimeout)
 }
 
 // claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.

@@ -18,7 +18,7 @@ const (
 	promiseFor = 3 * time.Second
 	// electFor is how long after it began to ask a node may found the cluster. The difference to promiseFor is for
 	// wrong clocks, and for processes that were suspended.
-	electFor = time.Second
+	electionTimeout = time.Second
 )
 
 // errPromised: another node may found the cluster, or has.
@@ -55,7 +55,7 @@ func (c *Cluster) elected(_ context.Context, from transport.From, _ []byte) ([]b
 // elect tells whether this node founds the cluster: all nodes that it sees agree.
 func (c *Cluster) elect(ctx context.Context) bool {
 	began := time.Now()
-	ctx, cancel := context.WithDeadline(ctx, began.Add(electFor))
+	ctx, cancel := context.WithDeadline(ctx, began.Add(electionTimeout))
 	defer cancel()
 	if c.election.promise(c.id.ID, began) != nil {
 		return false
@@ -76,7 +76,7 @@ func (c *Cluster) elect(ctx context.Context) bool {
 	}
 	c.election.mu.Lock()
 	defer c.election.mu.Unlock()
-	if time.Since(began) >= electFor {
+	if time.Since(began) >= electionTimeout {
 		return false
 	}
 	c.election.mine = true

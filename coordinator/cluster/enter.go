@@ -143,7 +143,7 @@ func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []strin
 		sought = c.claimHanded(ctx)
 	}
 	at := time.Now().UnixMilli()
-	ctx, cancel := context.WithTimeout(ctx, proposePatience)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if bootstrap {
 		if c.clusterID() != "" {

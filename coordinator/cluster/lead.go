@@ -89,7 +89,7 @@ func (l *leader) batch() {
 }
 
 // confirmFor bounds how long a quorum is waited for.
-const confirmFor = time.Second
+const confirmTimeout = time.Second
 
 // confirm asks a quorum whether this node still leads, for all beats that wait. It uses a read of the replica,
 // which any replica can do. If this node leads before and after it, in the same term, it has led at that time.
@@ -100,7 +100,7 @@ func (l *leader) confirm() {
 	beats, term := l.pending, l.term
 	l.pending, l.reading = nil, true
 	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, confirmFor)
+		ctx, cancel := context.WithTimeout(l.c.ctx, confirmTimeout)
 		defer cancel()
 		err := errNoLeader
 		if l.leads(term) {
@@ -195,7 +195,7 @@ func (l *leader) takeOver(term uint64) {
 
 func (l *leader) propose(e *catalog.Entry) {
 	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, proposePatience)
+		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
 		if r, err := l.c.proposeHere(ctx, e); err != nil {
 			l.c.o.Logger.Debug("a proposal of the leader was lost", "error", err)
@@ -214,7 +214,7 @@ func (l *leader) act(a catalog.Action) {
 		l.change(a)
 	case catalog.Transfer:
 		l.c.done.Go(func() {
-			ctx, cancel := context.WithTimeout(l.c.ctx, proposePatience)
+			ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 			defer cancel()
 			if err := l.c.raft().TransferLeader(ctx, a.RaftID); err != nil {
 				l.c.o.Logger.Debug("the leadership was not handed over", "error", err)
@@ -236,7 +236,7 @@ func (l *leader) change(a catalog.ConfChange) {
 		kind = replica.AddLearner
 	}
 	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, proposePatience)
+		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
 		if err := l.c.raft().ChangeConf(ctx, replica.Change{Kind: kind, ID: a.RaftID}); err != nil {
 			l.c.o.Logger.Debug("the catalog's group was not changed", "change", a.String(), "error", err)

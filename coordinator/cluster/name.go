@@ -18,7 +18,7 @@ import (
 
 // namePatience is how long a process may take to answer that it still runs. That is longer than on a busy
 // machine, as it would lose its membership and its data.
-const namePatience = time.Second
+const nameCheckTimeout = time.Second
 
 // errNameTaken ends the start of a node.
 type errNameTaken struct{ name, addr string }
@@ -60,7 +60,7 @@ func (c *Cluster) watchName(ctx context.Context, end context.CancelCauseFunc) {
 
 // runs tells whether the process with this incarnation answers at the address.
 func (c *Cluster) runs(ctx context.Context, addr string, incarnation uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, namePatience)
+	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
 	defer cancel()
 	b, err := c.transport.Request(ctx, addr, kindName, nil)
 	d := decoder{b: b}

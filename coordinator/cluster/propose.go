@@ -17,7 +17,7 @@ const (
 	// proposeAgain is the time to the next attempt if there is no leader.
 	proposeAgain = 100 * time.Millisecond
 	// proposePatience bounds one attempt.
-	proposePatience = 2 * time.Second
+	proposeTimeout = 2 * time.Second
 )
 
 // errNoLeader: the catalog has no leader now, or it cannot be reached.
@@ -47,7 +47,7 @@ func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result
 }
 
 func (c *Cluster) proposeOnce(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposePatience)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if c.raft().Status().IsLeader {
 		return c.proposeHere(ctx, e)

@@ -29,7 +29,7 @@ var (
 )
 
 // surveyFor bounds how long another survivor may take to tell the length of its log.
-const surveyFor = 3 * time.Second
+const recoveryRequestTimeout = 3 * time.Second
 
 // Missing is what is lost with the nodes that are not up.
 type Missing struct {
@@ -112,7 +112,7 @@ func (c *Cluster) lostQuorum() error {
 // longestLog asks the other survivors. It returns the address of one with a longer log than this node's, "" if
 // there is none. What the lost quorum has committed is in the longest log, if any survivor has it.
 func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, surveyFor)
+	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
 	var others []catalog.Member
 	c.store.with(func(s *catalog.State) {
@@ -207,7 +207,7 @@ func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
 		return nil
 	}
 	defer c.recovering.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, surveyFor)
+	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
 	b, err := c.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindBelongs, nil)
 	if err != nil {

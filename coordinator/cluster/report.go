@@ -17,7 +17,7 @@ import (
 const Unknown = -1
 
 // reportPatience is how long Report waits for the leader. It is short, as it is used to look at clusters with problems.
-const reportPatience = time.Second
+const reportTimeout = time.Second
 
 // Report has what members have reported with their heartbeats to the catalog's leader.
 type Report struct {
@@ -86,7 +86,7 @@ func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
 	if c.raft().Status().IsLeader {
 		return c.told(), true
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if addr := c.leaderAddr(); addr != "" {
 		if b, err := c.transport.Request(ctx, addr, kindReport, nil); err == nil {

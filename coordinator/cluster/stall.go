@@ -40,7 +40,7 @@ func (l *leader) resignIfStalled(st *replica.Status) {
 		}
 	}
 	if best.ID != 0 {
-		l.nextResignation = now + proposePatience.Milliseconds()
+		l.nextResignation = now + proposeTimeout.Milliseconds()
 		l.act(catalog.Transfer{RaftID: best.ID})
 	}
 }

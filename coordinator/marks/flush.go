@@ -17,11 +17,11 @@ type Durable struct {
 }
 
 // flushFor bounds a Flush.
-const flushFor = 3 * maxAge
+const flushTimeout = 3 * maxAge
 
 // Flush makes all changes durable that were made before the call, on all nodes that have a disk.
 func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, error) {
-	ctx, cancel := context.WithTimeout(ctx, flushFor)
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {
 		return m.Disk == 0 || m.State == directory.Down

@@ -14,10 +14,10 @@ const (
 	SealBelow = 256 << 10
 	// CatchUpFor is after what time with only changes left, but more than that, the shard is sealed all the
 	// same.
-	CatchUpFor = 100
+	CatchUpTimeout = 100
 	// HeldLimit is how long sagas may hold all keys that are left. Then the shard is sealed, which waits for the
 	// sagas.
-	HeldLimit = 1000
+	LockedKeysTimeout = 1000
 	// MaxBehind is how many bytes of changes may wait to be sent. With more the shard is sealed until half of
 	// them are sent. So it moves however fast clients write.
 	MaxBehind = 1 << 20
@@ -32,7 +32,7 @@ const (
 	// ProposeEvery is how often a proposal is repeated until it has an effect.
 	ProposeEvery = 200
 	// SealLimit is how long a shard may be sealed before the move is given up.
-	SealLimit = 2000
+	SealTimeout = 2000
 	// StallLimit is after what time without an acknowledgement the move is given up.
-	StallLimit = 20_000
+	StallTimeout = 20_000
 )

@@ -141,7 +141,7 @@ func TestSourceGivesUp(t *testing.T) {
 	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
 
 	s = begin()
-	expect(t, "no answer", s.Tick(StallLimit+1, 0), "abort: the target does not answer")
+	expect(t, "no answer", s.Tick(StallTimeout+1, 0), "abort: the target does not answer")
 
 	s = begin()
 	expect(t, "refused", s.Frame(frame(FrameRefuse, 0), 2), `abort: the target refuses: "x"`)
@@ -150,9 +150,9 @@ func TestSourceGivesUp(t *testing.T) {
 	s.Chunk(nil, false, nil, left(0), 10)
 	s.Chunk([]byte("1"), true, nil, left(0), 20)
 	s.Frame(frame(FrameAck, 2), 30)
-	s.Tick(SealLimit, 0)
-	expect(t, "sealed for too long", s.Tick(10+SealLimit, 0), "abort: sealed for too long")
-	expect(t, "it stays sealed", s.Tick(10+SealLimit+ProposeEvery, 0), "abort: sealed for too long")
+	s.Tick(SealTimeout, 0)
+	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: sealed for too long")
+	expect(t, "it stays sealed", s.Tick(10+SealTimeout+ProposeEvery, 0), "abort: sealed for too long")
 	expect(t, "the commit was first", s.Assigned(committed, 9999), "Drop")
 
 	for _, done := range []bool{false, true} {
@@ -185,12 +185,12 @@ func TestSourceBehind(t *testing.T) {
 	expect(t, "too much", chunk(much, MaxBehind+1, 2), "chunk 1, Seal, ExportChunk")
 	expect(t, "still much", chunk(much, MaxBehind/2+1, 3), "chunk 2, ExportChunk")
 	expect(t, "less", chunk(much, MaxBehind/2, 4), "chunk 3, Resume, ExportChunk")
-	s.Frame(frame(FrameAck, 4), 2+SealLimit)
-	expect(t, "too much again", chunk(much, MaxBehind+1, 2+SealLimit), "chunk 4, Seal, ExportChunk")
-	expect(t, "it was not sealed all the time", s.Tick(3+SealLimit, MaxBehind), "")
-	expect(t, "less", s.Tick(4+SealLimit, 0), "Resume")
+	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
+	expect(t, "too much again", chunk(much, MaxBehind+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
+	expect(t, "it was not sealed all the time", s.Tick(3+SealTimeout, MaxBehind), "")
+	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
 	expect(t, "changes only", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
-	expect(t, "for long", chunk(0, SealBelow+1, 5001+CatchUpFor), "chunk 6, Seal, ExportChunk")
+	expect(t, "for long", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
 }
 
 // Nobody is held back for a target that is silent; the changes that wait for it are bounded.
@@ -214,8 +214,8 @@ func TestSourceHeld(t *testing.T) {
 	expect(t, "something again", s.Chunk([]byte("x"), false, nil, left(1), 900), "chunk 1, ExportChunk")
 	s.Frame(frame(FrameAck, 2), 901)
 	expect(t, "nothing to send", s.Chunk(nil, false, nil, left(1), 1000), "")
-	expect(t, "not for long", s.Tick(999+HeldLimit, 0), "ExportChunk")
-	expect(t, "for long", s.Tick(1000+HeldLimit, 0), "Seal")
+	expect(t, "not for long", s.Tick(999+LockedKeysTimeout, 0), "ExportChunk")
+	expect(t, "for long", s.Tick(1000+LockedKeysTimeout, 0), "Seal")
 }
 
 func TestTarget(t *testing.T) {

@@ -121,7 +121,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // the shard serves again once half of them are sent, or if the target is silent.
 func (s *Source) weigh(now int64) {
 	left, behind, waited := s.progress.Left, s.progress.Behind, now-s.scanIdleSince
-	over := left == 0 && (behind <= SealBelow || waited >= CatchUpFor) || waited >= HeldLimit
+	over := left == 0 && (behind <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
 	silent := len(s.unacked) > 0 && now-s.heardAt >= ResendAfter
 	switch {
 	case s.phase == copying && (over || behind > MaxBehind && !silent):
@@ -222,7 +222,7 @@ func (s *Source) Tick(now int64, behind int) []Action {
 	s.progress.Behind = behind
 	switch s.phase {
 	case copying, sealed:
-		if len(s.unacked) > 0 && now-s.heardAt >= StallLimit {
+		if len(s.unacked) > 0 && now-s.heardAt >= StallTimeout {
 			s.giveUp("the target does not answer", now)
 			break
 		}
@@ -238,7 +238,7 @@ func (s *Source) Tick(now int64, behind int) []Action {
 			s.propose(now)
 		}
 	}
-	if (s.phase == sealed || s.phase == deciding) && now-s.sealedAt >= SealLimit {
+	if (s.phase == sealed || s.phase == deciding) && now-s.sealedAt >= SealTimeout {
 		s.giveUp("sealed for too long", now)
 	}
 	return s.take()

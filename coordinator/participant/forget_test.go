@@ -44,7 +44,7 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	n.nodes[2].Tick(n.now)
 	n.did(2, "run 4", "commit 4")
 	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1})
-	n.now += patience
+	n.now += coordinatorTimeout
 	n.nodes[1].Tick(n.now) // nor does it abort by itself
 	n.did(1, "run 3", "run 3")
 

@@ -20,7 +20,7 @@ const (
 	doubtAfter = 15
 	// patience is how long a coordinator is out of reach, though not down, before one that is
 	// not prepared aborts: others wait for its keys.
-	patience = 3000
+	coordinatorTimeout = 3000
 	// keptAfter is how long it is known how a saga has ended whose coordinator is gone, while everybody
 	// is there who may ask.
 	keptAfter = 10 * 60 * 1000
@@ -218,7 +218,7 @@ func (n *Participants) remind(s *stripe, id engine.SagaID, now int64) {
 		n.host.Tell(a)
 		return
 	case p.ended(), standing == Up, p.confirming():
-	case standing >= Down, p.prepared && p.state == ran, silence >= patience:
+	case standing >= Down, p.prepared && p.state == ran, silence >= coordinatorTimeout:
 		n.resolve(s, p, coordinator, now)
 		return
 	}

@@ -190,11 +190,11 @@ func scriptLoadHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // inCatalog does something that waits for the catalog.
-func inCatalog(s *session.Session, r *session.LocalCall, patience time.Duration, do func(context.Context) error,
+func inCatalog(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
 	then func(r *session.LocalCall, err error)) {
 	r.Later(s, func(done func(any)) {
 		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
 			done(do(ctx))
 		}()

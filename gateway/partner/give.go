@@ -16,13 +16,13 @@ import (
 
 const (
 	// sealFor is how long a shard's clients wait for sagas that do not end, before it serves on.
-	sealFor = 50 * time.Millisecond
+	sealTimeout = 50 * time.Millisecond
 	// agreeFor is how long a partner may take to carry out the last changes.
-	agreeFor = 500 * time.Millisecond
+	catchUpTimeout = 500 * time.Millisecond
 	// flushFor is how long it may take to make the files of its copy durable.
-	flushFor = 5 * time.Second
+	flushTimeout = 5 * time.Second
 	// linkFor is how long shards wait to go back until this node gets the log of their owner. With that their data here is its copy.
-	linkFor = time.Second
+	reverseLinkTimeout = time.Second
 )
 
 var (
@@ -107,7 +107,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 		if len(lent) == 0 || m == nil || m.IncarnationID != o.at.IncarnationID || m.State != directory.Up {
 			return nil
 		}
-		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < linkFor && sleep(ctx, lookAgain) {
+		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, lookAgain) {
 			continue
 		}
 		if _, err := o.fullSync(ctx, l); err != nil {
@@ -132,7 +132,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 	for i, n := range list {
 		shards[i], kept[i] = o.p.o.Shards[n], directory.Kept{Shard: n, Epoch: o.p.o.Topology.Load().Assignments[n].Epoch}
 	}
-	err := shard.Seal(ctx, sealFor, shards)
+	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {
 		err = o.agrees(ctx, l, kept)
 	}
@@ -168,7 +168,7 @@ func followed(ctx context.Context, o *remoteReplica, l *link) error {
 // itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
 func saved(ctx context.Context, o *remoteReplica, l *link, wanted func() bool) error {
 	for wanted() {
-		asking, cancel := context.WithTimeoutCause(ctx, flushFor, errSilent)
+		asking, cancel := context.WithTimeoutCause(ctx, flushTimeout, errSilent)
 		left, err := l.requestUint64(asking, frameUnsaved)
 		if cancel(); err != nil || left == 0 {
 			return err
@@ -195,7 +195,7 @@ func (g switchoverRequest) give(ctx context.Context, o *remoteReplica, l *link) 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far
 // is safe: else others could lose the rest of a transaction whose part on these shards the new owner shows.
 func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Kept) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, agreeFor, errSilent)
+	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errSilent)
 	defer cancel()
 	position := o.p.o.Log.Last()
 	o.p.o.Log.Pass()
@@ -216,7 +216,7 @@ func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Ke
 }
 
 // exchangeFor is how long a move tries to do without copying.
-const exchangeFor = 2 * time.Second
+const swapTimeout = 2 * time.Second
 
 // Exchange makes a member the owner of a shard of which it has a copy, and this node one of those that have copies of the member's
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
@@ -225,7 +225,7 @@ func (p *Partners) Exchange(ctx context.Context, shard int, to directory.Number)
 	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeFor)
+	ctx, cancel := context.WithTimeout(ctx, swapTimeout)
 	defer cancel()
 	err := p.Give(ctx, to, []int{shard}, false)
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	// maxTail is how many bytes of the end of a log a copy keeps for others, where there are others.
 	maxTail = 16 << 20
 	// shareFor is how long an heir waits for the holders.
-	shareFor = time.Second
+	reconcileTimeout = time.Second
 )
 
 var errApart = errors.New("its copy of a node that this one takes over from cannot be made the same as this one's")
@@ -104,7 +104,7 @@ type holder struct {
 
 // Ask implements takeover.Link.
 func (h holder) Request(s *takeover.Share, inherit bool) (response takeover.Share, ok bool) {
-	defer time.AfterFunc(shareFor, func() { h.l.fail(errSilent) }).Stop()
+	defer time.AfterFunc(reconcileTimeout, func() { h.l.fail(errSilent) }).Stop()
 	kind := byte(frameTail)
 	if inherit {
 		kind = frameInherit

@@ -35,11 +35,11 @@ func (p *Partners) Keep(shard int, epoch uint64, ks *keyspace.Keyspace) {
 }
 
 // partFor is how long a copy waits for this node to hear that it has handed a shard over.
-const partFor = time.Second
+const retainedShardTimeout = time.Second
 
 // former is that of replay.Replay. The new owner's log may come before this node hears of the exchange.
 func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
-	for end := time.Now().Add(partFor); p.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(retainedShardTimeout); p.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		here := false
 		p.o.Shards[shard].Call(func(e *engine.Engine) { here = !e.Closed() && e.Epoch() == epoch })
 		p.mu.Lock()

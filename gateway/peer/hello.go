@@ -16,7 +16,7 @@ import (
 const protocol, leastProtocol = 1, 1
 
 // helloPatience is how long the two sides may take over their first words.
-const helloPatience = 2 * time.Second
+const handshakeTimeout = 2 * time.Second
 
 // hello is the first frame of a stream: who dials, and whom it means. It stays as it is in
 // all versions, which may add something at its end; what a node does not know there it
@@ -127,7 +127,7 @@ func welcome(dst []byte, why error) []byte {
 
 // greet speaks first on a connection that was dialled.
 func greet(c net.Conn, k kind, h *hello) error {
-	if err := c.SetDeadline(time.Now().Add(helloPatience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	if _, err := c.Write(h.append(nil, k)); err != nil {

@@ -202,7 +202,7 @@ func TestGreetGivesUp(t *testing.T) {
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
-			if c.want == "timeout" && time.Since(began) < helloPatience {
+			if c.want == "timeout" && time.Since(began) < handshakeTimeout {
 				t.Error("gave up too early")
 			}
 		})

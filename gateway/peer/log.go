@@ -38,7 +38,7 @@ func (s *serving) giveAway(h *hello) error {
 		return err
 	}
 	s.net.done.Go(func() {
-		_ = c.SetDeadline(time.Now().Add(helloPatience)) // if it cannot be set, the write fails too
+		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if it cannot be set, the write fails too
 		if _, err := c.Write(welcome(nil, nil)); err != nil {
 			c.Close()
 			return

@@ -317,7 +317,7 @@ func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over c
 
 // greeted returns a connection to a member that has welcomed this node.
 func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: helloPatience}
+	dialer := net.Dialer{Timeout: handshakeTimeout}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
 	if err != nil {
 		return nil, err
@@ -325,7 +325,7 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 	if n.Client != nil {
 		c = netloop.TLSClient(c, n.Client(m.Host))
 	}
-	handshake, cancel := context.WithTimeout(ctx, helloPatience)
+	handshake, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := n.Secret.Connect(handshake, c, auth.Peer, recipientName(m)); err != nil {
 		return nil, err

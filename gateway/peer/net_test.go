@@ -368,7 +368,7 @@ func TestStopLeavesNothing(t *testing.T) {
 				}), 1)
 				began := time.Now()
 				n.stop()
-				if took := time.Since(began); took > helloPatience {
+				if took := time.Since(began); took > handshakeTimeout {
 					t.Errorf("it took %v", took)
 				}
 				if !portable { // else the asker's own loop may have ended first

@@ -51,7 +51,7 @@ func (s *serving) peerRestarted() bool {
 func (n *Net) openServing(c *netloop.Conn, worker any) netloop.Session {
 	s := &serving{net: n, conn: c, loop: n.LoopOf(worker)}
 	c.Apart = true
-	s.patient = time.AfterFunc(helloPatience, func() {
+	s.patient = time.AfterFunc(handshakeTimeout, func() {
 		c.Post(func() {
 			if s.from == 0 {
 				c.Close()

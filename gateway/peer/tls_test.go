@@ -150,7 +150,7 @@ func TestTLSStrangers(t *testing.T) {
 	began := time.Now()
 	silent.closed()
 	(&raw{t, c}).closed()
-	if took := time.Since(began); took < helloPatience/2 {
+	if took := time.Since(began); took < handshakeTimeout/2 {
 		t.Errorf("closed after %v", took)
 	}
 	unaffected(t, nodes)

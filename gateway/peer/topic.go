@@ -46,7 +46,7 @@ func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(respon
 		giveUp()
 		return
 	}
-	time.AfterFunc(askPatience, giveUp)
+	time.AfterFunc(queryTimeout, giveUp)
 }
 
 var errSilent = errors.New("its node does not answer")
@@ -71,7 +71,7 @@ func Await(ctx context.Context, n *Net, to directory.Number, t Topic, question [
 }
 
 // askPatience is how long an answer is waited for.
-const askPatience = 5 * time.Second
+const queryTimeout = 5 * time.Second
 
 // asks are the questions that have no answer yet.
 type asks struct {

@@ -58,7 +58,7 @@ func (h *Hub) floor() uint64 {
 func (h *Hub) await(done func()) {
 	h.mu.Lock()
 	w := &wait{version: h.version, done: done}
-	w.timer = time.AfterFunc(confirmPatience, func() { h.overdue(w.version) })
+	w.timer = time.AfterFunc(confirmTimeout, func() { h.overdue(w.version) })
 	h.waits = append(h.waits, w) // in the order of versions
 	due := h.confirmed()
 	h.mu.Unlock()

@@ -30,7 +30,7 @@ const (
 	retryAfter = 200 * time.Millisecond
 	// confirmPatience is how long a subscription waits until all peers know of it: longer than it
 	// takes to suspect a peer that is gone.
-	confirmPatience = 2 * time.Second
+	confirmTimeout = 2 * time.Second
 )
 
 // peerNode is another node: what it was told of this node's listeners, and what it has told of its own.

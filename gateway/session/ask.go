@@ -26,7 +26,7 @@ const topicAsk peer.Topic = 'A'
 
 // askPatience is how long answers are waited for. It is longer than a lease lasts (catalog.DownAfter), which FUNCTION LOAD
 // relies on.
-const askPatience = 3 * time.Second
+const queryTimeout = 3 * time.Second
 
 // HereHandler runs this node's part of a command for another node, on an event loop. It must not keep args.
 type HereHandler func(srv *Server, args [][]byte, w *reply.Writer)
@@ -172,7 +172,7 @@ func newGathering(to []directory.Number, enough func(reply.Value) bool, then fun
 		g.answers[i].From = n
 	}
 	g.mu.Lock() // the timer may fire before it is stored
-	g.timer = time.AfterFunc(askPatience, g.end)
+	g.timer = time.AfterFunc(queryTimeout, g.end)
 	g.mu.Unlock()
 	return g
 }
@@ -262,7 +262,7 @@ func (r *LocalCall) AskNodes(s *Session, to []directory.Number, args [][]byte, t
 func (r *LocalCall) AskUntil(s *Session, args [][]byte, good func(a Answers) bool, then func(r *LocalCall, a Answers)) {
 	to := s.Server.Others()
 	cmd, own := r.Cmd, words.Clone(args)
-	until := time.Now().Add(askPatience)
+	until := time.Now().Add(queryTimeout)
 	r.Later(s, func(done func(any)) {
 		var ask func(wait time.Duration)
 		ask = func(wait time.Duration) {

@@ -6,7 +6,7 @@ const (
 	// quietFor is after how long Dismiss closes the connections of clients that say nothing, and twice that in a transaction.
 	quietFor = 100 * time.Millisecond
 	// dismissFor is how long it waits for clients that wait for a reply.
-	dismissFor = 2 * time.Second
+	dismissTimeout = 2 * time.Second
 )
 
 // Dismiss closes all clients' connections and refuses new ones, before the node leaves its cluster: other
@@ -15,7 +15,7 @@ const (
 // time to end it. A blocked client is closed unless it is being served: nothing is popped for it that it would not get.
 func (srv *Server) Dismiss() {
 	srv.admission.dismissed.Store(true)
-	for began := time.Now(); time.Since(began) < dismissFor; time.Sleep(time.Millisecond) {
+	for began := time.Now(); time.Since(began) < dismissTimeout; time.Sleep(time.Millisecond) {
 		left, waited := 0, time.Since(began)
 		for _, c := range srv.Clients() {
 			info := c.Info()

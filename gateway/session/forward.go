@@ -24,9 +24,9 @@ const (
 // A command that cannot be sent, or is refused because its shard has moved, is retried for routePatience:
 // long enough for the last step of a move, to dial a stream, and for a copy to take over from a node that is down.
 const (
-	routePatience = 5 * time.Second
-	firstRetry    = time.Millisecond
-	lastRetry     = 50 * time.Millisecond
+	routeTimeout = 5 * time.Second
+	firstRetry   = time.Millisecond
+	lastRetry    = 50 * time.Millisecond
 )
 
 // keyCommand is a command on one key.
@@ -154,7 +154,7 @@ func (f *inflight) retry(ticket uint64, c keyCommand) {
 	}
 	now := time.Now()
 	if a.deadline.IsZero() {
-		a.deadline = now.Add(routePatience)
+		a.deadline = now.Add(routeTimeout)
 	} else if now.After(a.deadline) {
 		f.fail(ticket, errNodeBusy)
 		return
@@ -204,7 +204,7 @@ func (f *inflight) retryAll() {
 			if f.s.Replies.backlogged(first.ticket == next) {
 				break
 			}
-			a.deferred, a.deadline = false, time.Now().Add(routePatience)
+			a.deferred, a.deadline = false, time.Now().Add(routeTimeout)
 		}
 		if first.ticket == next {
 			next++
@@ -248,7 +248,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
-	case remote && srv.PeerNet.Unreached(assigned.Primary) >= routePatience.Milliseconds(): // it is up, and only the way to it is cut
+	case remote && srv.PeerNet.Unreached(assigned.Primary) >= routeTimeout.Milliseconds(): // it is up, and only the way to it is cut
 		return errNodeBusy, false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)

@@ -12,8 +12,8 @@ import (
 
 // A batch is told after batchPatience at the latest. Sagas have none while maxBatched keys are in batches.
 const (
-	batchPatience = 20 * time.Millisecond
-	maxBatched    = 1024
+	batchTimeout = 20 * time.Millisecond
+	maxBatched   = 1024
 )
 
 // batches collect the changes of the sagas that this node coordinates. They come from several nodes, and Redis tells those of one
@@ -56,7 +56,7 @@ func (s *batches) Batch(keys []string) (tell func()) {
 		return nil
 	}
 	once := sync.OnceFunc(func() { s.flush(s.close(b)) })
-	timer := time.AfterFunc(batchPatience, once)
+	timer := time.AfterFunc(batchTimeout, once)
 	return func() {
 		timer.Stop()
 		once()

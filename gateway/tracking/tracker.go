@@ -307,13 +307,13 @@ type wait struct {
 
 // patience is how long a client waits for peers that do not answer. They are told once they do, and the client then has
 // to forget all copies.
-const patience = 2 * time.Second
+const prefixSyncTimeout = 2 * time.Second
 
 // await calls done, on any goroutine, when all peers that answer know the prefixes as they are now.
 func (t *Tracker) await(done func()) {
 	t.mu.Lock()
 	w := &wait{version: t.version, done: done}
-	w.timer = time.AfterFunc(patience, func() { t.settle(w) })
+	w.timer = time.AfterFunc(prefixSyncTimeout, func() { t.settle(w) })
 	t.waits = append(t.waits, w)
 	t.mu.Unlock()
 	t.spread()

@@ -109,7 +109,7 @@ func (e *Engine) stamp() int64 {
 
 // silent tells whether nothing was heard since at for too long, or the clock was set
 // back.
-func silent(now, at, patience int64) bool { return now-at >= patience || at > now }
+func silent(now, at, timeout int64) bool { return now-at >= timeout || at > now }
 
 // remind tells coordinators again what they have not reacted to for a while.
 func (e *Engine) remind(now int64) {
