@@ -75,7 +75,7 @@ func (h host) Tell(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
 func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
-	if m, _ := h.n.env.Topology.Load().Heir(to); m != nil {
+	if m, _ := h.n.env.Topology.Load().Successor(to); m != nil {
 		o.Now = h.n.base.Now()
 		h.n.sendRequest(nil, m.Number, to, o)
 	}
@@ -84,7 +84,7 @@ func (h host) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
 // Standing implements participant.Host.
 func (h host) Standing(p directory.IncarnationID) participant.Standing {
 	d := h.n.env.Topology.Load()
-	if m := d.Of(p); m != nil || !d.Gone(p) {
+	if m := d.ByIncarnation(p); m != nil || !d.IncarnationEnded(p) {
 		return h.standing(d, m)
 	}
 	return participant.Gone
@@ -93,11 +93,11 @@ func (h host) Standing(p directory.IncarnationID) participant.Standing {
 // Heir implements participant.Host.
 func (h host) Heir(p directory.IncarnationID) (directory.IncarnationID, participant.Standing) {
 	d := h.n.env.Topology.Load()
-	m, as := d.Heir(p)
+	m, as := d.Successor(p)
 	switch {
 	case m == nil:
 		return p, h.Standing(p)
-	case m.State == directory.Down && d.Survives(m.Number): // another node is about to take it over
+	case m.State == directory.Down && d.CanFailOver(m.Number): // another node is about to take it over
 		return as, participant.Away
 	}
 	return as, h.standing(d, m)

@@ -25,20 +25,20 @@ func onDisk(r *rig) *keyspace.Keyspace {
 func TestKept(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		kept directory.Kept
+		kept directory.StoredShard
 		now  directory.Assignment
 		keys int // -1: the shard is elsewhere
 	}{
-		{"under the last epoch", directory.Kept{Epoch: 4}, directory.Assignment{Primary: 1, Epoch: 5, Since: 2}, 2},
-		{"the disk missed some epochs", directory.Kept{Epoch: 2}, directory.Assignment{Primary: 1, Epoch: 5, Since: 2}, 2},
-		{"older than the shard's time here", directory.Kept{Epoch: 1}, directory.Assignment{Primary: 1, Epoch: 5, Since: 5}, 0},
-		{"brought by a move", directory.Kept{Move: 7}, directory.Assignment{Primary: 1, Epoch: 5, Since: 4, Brought: 7}, 2},
-		{"by another one", directory.Kept{Move: 6}, directory.Assignment{Primary: 1, Epoch: 5, Since: 5}, 0},
-		{"moved away", directory.Kept{Epoch: 4}, directory.Assignment{Primary: 2, Epoch: 5, Since: 5}, -1},
+		{"under the last epoch", directory.StoredShard{Epoch: 4}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"the disk missed some epochs", directory.StoredShard{Epoch: 2}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"older than the shard's time here", directory.StoredShard{Epoch: 1}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"brought by a move", directory.StoredShard{MoveID: 7}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
+		{"by another one", directory.StoredShard{MoveID: 6}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"moved away", directory.StoredShard{Epoch: 4}, directory.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &following{rig: newRig(t, 1)}
-			kept := []Kept{{Kept: c.kept, Data: onDisk(r.rig)}}
+			kept := []Kept{{StoredShard: c.kept, Data: onDisk(r.rig)}}
 			r.node.o.Kept = func(int) (k Kept) {
 				if len(kept) > 0 {
 					k, kept = kept[0], nil
@@ -51,7 +51,7 @@ func TestKept(t *testing.T) {
 			}
 			r.next(func(d *directory.Topology) { d.Assignments = []directory.Assignment{c.now} })
 			r.is(c.keys >= 0, 5, c.keys)
-			r.to(directory.Assignment{Primary: 1, Epoch: 7, Since: 7}) // it was lost elsewhere
+			r.to(directory.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
 			r.is(true, 7, 0)
 		})
 	}
@@ -61,7 +61,7 @@ func TestKept(t *testing.T) {
 func TestKeptIsMissing(t *testing.T) {
 	r := newFollowing(t, theirs)
 	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
-	r.to(directory.Assignment{Primary: 1, Epoch: 7, Since: 6})
+	r.to(directory.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.is(false, 0, 0)
 }
 
@@ -71,7 +71,7 @@ func TestKeptByWhoWasGivenUp(t *testing.T) {
 	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
 	r.put()
 	r.next(func(d *directory.Topology) {
-		d.Self, d.Assignments[0] = 0, directory.Assignment{Primary: 2, Epoch: 6, Since: 6}
+		d.Self, d.Assignments[0] = 0, directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
 	r.on(0, func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {

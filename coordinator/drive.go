@@ -13,7 +13,7 @@ import (
 // is called on the loop only, Post on any goroutine.
 type Driver interface {
 	// Order sends an order to the participant at another node; false: there is no connection.
-	SendRequest(to directory.Number, o *engine.SagaRequest) bool
+	SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool
 	// Post makes the loop run f, even if the client has gone.
 	Post(f func())
 	// Done takes the reply to a call, on the loop. out is valid during the call.

@@ -14,7 +14,7 @@ import (
 // Kept is the data of a shard that the node's disk has from its last process. Options.Kept returns it once, to the owner
 // of the shard's mailbox, and then nothing.
 type Kept struct {
-	directory.Kept
+	directory.StoredShard
 	Data *keyspace.Keyspace
 	Past *RecoveredTxns // what sagas have prepared there, nil: the log has none
 }
@@ -38,20 +38,20 @@ func (n *Node) Follow(d *directory.Topology) bool {
 			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
-			handed := !first && before.Mine(i) && assigned.HandedOver() && d.Me() != nil && assigned.PromotedFrom == d.Me().IncarnationID
+			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
 			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}
 	handed := n.handedOver(before, d)          // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
 	for _, f := range d.PreviousIncarnations { // also of a process without shards: it may have promised something
 		if f.Member == d.Self {
-			n.promotedState(d, f.Log)
+			n.promotedState(d, f.SourceLog)
 		}
 	}
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary == d.Self && (first || before.Assignments[i] != assigned) {
 			from := handed[assigned.PromotedFrom]
-			if !assigned.HandedOver() {
+			if !assigned.FromSwitchover() {
 				from = n.promotedState(d, assigned.PromotedFrom)
 			}
 			a := arrival{assigned, first, n.filled, from}
@@ -64,7 +64,7 @@ func (n *Node) Follow(d *directory.Topology) bool {
 
 // elsewhere returns the owner as a Handle names it: a shard without an owner is not on
 // this node either.
-func elsewhere(primary directory.Number) directory.Number {
+func elsewhere(primary directory.MemberNumber) directory.MemberNumber {
 	if primary == 0 {
 		return directory.MaxMembers
 	}
@@ -89,10 +89,10 @@ type arrival struct {
 // newest directory's message comes next.
 func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
-		if a.Brought != 0 && e.Importing(a.Brought) {
+		if a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) {
 			e.AbortImport()
 		}
-		if a.HandedOver() {
+		if a.FromSwitchover() {
 			kept := a.promoted.Take(h.Index)
 			kept.drop()
 		}
@@ -111,11 +111,11 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 		kept, from = a.promoted.Take(h.Index), changelog.Promoted
 	}
 	defer kept.Past.Came(h.Index)
-	if kept.Data != nil && !a.IsIn(kept.Kept) {
+	if kept.Data != nil && !a.Matches(kept.StoredShard) {
 		kept.Data.Close()
 		kept.Data = nil
 	}
-	goesOn := a.Since != 0 && a.Since < a.Epoch // with what the node's last process had
+	goesOn := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch // with what the node's last process had
 	switch {
 	case a.filled:
 	case kept.Data != nil:
@@ -124,7 +124,7 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 			n.System.Logger().Error("what a saga has prepared on a shard does not come back: it stays closed", "shard", h.Index, "error", err)
 			return
 		}
-	case a.Brought != 0 && e.Importing(a.Brought) && e.ImportComplete():
+	case a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) && e.ImportComplete():
 		e.EndExport(true)
 		if err := e.EndImport(time.Now().UnixMilli()); err != nil {
 			panic("coordinator: a complete import does not end: " + err.Error())
@@ -132,12 +132,12 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	case a.FromStaleReplica():
 		n.System.Logger().Error("the stale replica does not have this shard, so it restarts empty", "shard", h.Index)
 		fallthrough
-	case !goesOn && (a.Brought == 0 || a.first):
+	case !goesOn && (a.SourceMoveID == 0 || a.first):
 		e.AbortImport()
 		e.EndExport(false)
 	default:
 		n.System.Logger().Error("a shard is this node's, and its data is not here: it stays closed",
-			"shard", h.Index, "epoch", a.Epoch, "move", a.Brought, "bytes", e.ImportProgress().Bytes)
+			"shard", h.Index, "epoch", a.Epoch, "move", a.SourceMoveID, "bytes", e.ImportProgress().Bytes)
 		return
 	}
 	countKeys(e)
@@ -165,7 +165,7 @@ func countKeys(e *engine.Engine) {
 
 // leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
 // copy. It sets the owner again, as an enter may have run since Follow did.
-func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.Number, handed bool) {
+func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.MemberNumber, handed bool) {
 	h.Settle(primary)
 	if kept := n.takeKept(h.Index); kept.Data != nil { // which has moved away before the last process ended
 		defer kept.Past.Came(h.Index)

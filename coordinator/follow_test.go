@@ -76,7 +76,7 @@ func TestPlaceStays(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.put()
 	r.is(true, 5, 1)
-	r.to(directory.Assignment{Primary: 1, Epoch: 5, To: 2, MoveID: 7})
+	r.to(directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
 	r.is(true, 5, 1)
 	r.to(ours)
 	r.is(true, 5, 1)
@@ -114,7 +114,7 @@ func (r *following) take(move uint64, chunks [][]byte) {
 // What has moved here opens with what has come; not at all if some of it is missing;
 // and empty if it was lost meanwhile, which the catalog knows.
 func TestPlaceArrives(t *testing.T) {
-	moving := directory.Assignment{Primary: 2, Epoch: 5, To: 1, MoveID: 7}
+	moving := directory.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7}
 	all := chunks(t, 7)
 	for _, c := range []struct {
 		name   string
@@ -128,9 +128,9 @@ func TestPlaceArrives(t *testing.T) {
 		{"and the source was started again meanwhile", all, func(d *directory.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
 		{"partial", all[:len(all)-1], func(d *directory.Topology) {}, false, 0},
 		{"nothing", nil, func(d *directory.Topology) {}, false, 0},
-		{"another move", all, func(d *directory.Topology) { d.Assignments[0].Brought = 8 }, false, 0},
-		{"lost, and perhaps written to after the move", all, func(d *directory.Topology) { d.Assignments[0].Brought = 0 }, true, 0},
-		{"an empty one is lost", nil, func(d *directory.Topology) { d.Assignments[0].Brought = 0 }, true, 0},
+		{"another move", all, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
+		{"lost, and perhaps written to after the move", all, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"an empty one is lost", nil, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFollowing(t, theirs)
@@ -139,7 +139,7 @@ func TestPlaceArrives(t *testing.T) {
 			r.take(7, c.chunks)
 			r.is(false, 0, 0)
 			r.next(func(d *directory.Topology) {
-				d.Assignments[0] = directory.Assignment{Primary: 1, Epoch: 6, Since: 6, Brought: 7}
+				d.Assignments[0] = directory.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
 				c.then(d)
 			})
 			r.is(c.open, 6, c.keys)
@@ -170,7 +170,7 @@ func TestPlaceKeepsNothingOld(t *testing.T) {
 func (r *following) quick(list ...directory.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
-	for !h.Mailbox.TryAcquire() {
+	for !h.Mailbox.TryLock() {
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Unlock()
@@ -207,9 +207,9 @@ func TestPlaceInQuickTurns(t *testing.T) {
 	}
 	// What a move has brought is of no use once the shard is elsewhere again.
 	r := newFollowing(t, theirs)
-	r.to(directory.Assignment{Primary: 2, Epoch: 5, To: 1, MoveID: 7})
+	r.to(directory.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
 	r.take(7, chunks(t, 7))
-	r.quick(directory.Assignment{Primary: 1, Epoch: 6, Since: 6, Brought: 7}, there(7))
+	r.quick(directory.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
 	r.is(false, 0, 0)
 	r.on(0, func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {

@@ -17,7 +17,7 @@ type byHand struct {
 	last engine.SagaRequest
 }
 
-func (h *byHand) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (h *byHand) SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	h.last = *o
 	return h.r.sagas.sendRequest(nil, to, p, o)
 }
@@ -112,7 +112,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 // panicky cannot send an order to commit to node 3.
 type panicky struct{ *fakePeers }
 
-func (p panicky) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+func (p panicky) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
 	if to == 3 && o.Kind == engine.RequestCommit {
 		panic("a defect")
 	}

@@ -22,10 +22,10 @@ func newCompany() *company {
 	return &company{make(chan func(), 1024), map[uint64]string{}}
 }
 
-func (*company) SendRequest(directory.Number, *engine.SagaRequest) bool { return false }
-func (c *company) Post(f func())                                        { c.posted <- f }
-func (*company) On(any) bool                                            { return false }
-func (c *company) Done(ticket uint64, out []byte)                       { c.out[ticket] += string(out) }
+func (*company) SendRequest(directory.MemberNumber, *engine.SagaRequest) bool { return false }
+func (c *company) Post(f func())                                              { c.posted <- f }
+func (*company) On(any) bool                                                  { return false }
+func (c *company) Done(ticket uint64, out []byte)                             { c.out[ticket] += string(out) }
 
 // await lets the loop run until so many replies are there.
 func (c *company) await(r *rig, g *Batcher, n int) {

@@ -136,7 +136,7 @@ func (c *instance) crashed() {
 }
 
 // Order implements saga.Port.
-func (c *instance) SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (c *instance) SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	return c.n.sendRequest(c.driver, to, p, o)
 }
 

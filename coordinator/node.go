@@ -79,7 +79,7 @@ func Start(o Options) (*Node, error) {
 	if n.System == nil {
 		n.System = system.New(o.Logger)
 	}
-	n.Env = saga.NewEnv(table, directory.Even(0), nil, spanning)
+	n.Env = saga.NewEnv(table, directory.EvenSlots(0), nil, spanning)
 	n.Env.Log, n.Env.KeyCounters.ID = o.Log, o.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(o.Logger)})
 	n.Env.Config.Store(o.Config)

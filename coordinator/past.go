@@ -167,8 +167,8 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 func (n *Coordinators) AdoptWithoutVotes(log directory.IncarnationID) {
 	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {
-		if f.As != 0 && f.Log == log && f.Member == d.Self && n.participants.of(f.As) == nil {
-			n.participants.takeOver(f.As, n).Wake()
+		if f.ResolvedAs != 0 && f.SourceLog == log && f.Member == d.Self && n.participants.of(f.ResolvedAs) == nil {
+			n.participants.takeOver(f.ResolvedAs, n).Wake()
 		}
 	}
 }

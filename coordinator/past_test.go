@@ -14,7 +14,7 @@ func TestTwoTakeovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, As: 7, Log: 7}, {IncarnationID: 8, Member: 1, As: 8, Log: 8}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
 	r.node.Follow(&d)
 	answers := func(p directory.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil

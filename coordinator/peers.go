@@ -15,19 +15,19 @@ import (
 // connection to the node now; true does not mean that the message arrives.
 type Peers interface {
 	// Order sends an order to the participant of a saga at another node.
-	SendRequest(to directory.Number, o *engine.SagaRequest) bool
+	SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool
 	// Answer sends an answer of this node's participant to the saga's coordinator.
-	SendResponse(to directory.Number, a *engine.SagaResponse) bool
+	SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool
 	// RemoveWaiter removes the waiter of a saga of this node from the queue of a key, and
 	// Unwatch ends a watch of a key, at a shard of another node.
-	RemoveWaiter(to directory.Number, shard, db int, key []byte, id engine.SagaID) bool
-	Unwatch(to directory.Number, shard, db int, key []byte) bool
+	RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
+	Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool
 	// Suspected tells whether a node is suspected to be down, Reachable whether there is a
 	// connection to it.
-	Suspected(to directory.Number) bool
-	Reachable(to directory.Number) bool
+	Suspected(to directory.MemberNumber) bool
+	Reachable(to directory.MemberNumber) bool
 	// Unreached returns for how many milliseconds there has been no way to a node, 0 if there is one.
-	Unreached(to directory.Number) int64
+	Unreached(to directory.MemberNumber) int64
 }
 
 // SetPeers sets how other nodes are reached. Call it before there are any.
@@ -36,10 +36,10 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // order sends an order to the participant at a member's process, and returns the answer if
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
-func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (n *Coordinators) sendRequest(d Driver, to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	topo := n.env.Topology.Load()
 	m := topo.Member(to)
-	heir, as := topo.Heir(p)
+	heir, as := topo.Successor(p)
 	switch taken := heir != nil && as != heir.IncarnationID; {
 	case taken && o.Kind == engine.RequestRun:
 		return moved(o)
@@ -50,10 +50,10 @@ func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.In
 	case taken:
 		m, to, o.To = heir, heir.Number, as
 	case o.Kind == engine.RequestRun: // what has not run is lost, whatever its node has kept
-		heir = topo.Of(p)
+		heir = topo.ByIncarnation(p)
 	}
 	switch {
-	case m == nil, heir != m && topo.Gone(p):
+	case m == nil, heir != m && topo.IncarnationEnded(p):
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case to == topo.Self:
 		return n.participants.take(o)
@@ -71,13 +71,13 @@ func (n *Coordinators) sendRequest(d Driver, to directory.Number, p directory.In
 
 // cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
 // will take it over, and nothing is to wait for it. It says nothing of what that node has done.
-func cutOff(p Peers, to directory.Number) bool { return p.Unreached(to) >= connectTimeoutMillis }
+func cutOff(p Peers, to directory.MemberNumber) bool { return p.Unreached(to) >= connectTimeoutMillis }
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func away(topo *directory.Topology, to directory.Number, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+func away(topo *directory.Topology, to directory.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
-	case !topo.Survives(to):
+	case !topo.CanFailOver(to):
 		return &engine.SagaResponse{Kind: kind}
 	case o.Kind == engine.RequestRun:
 		return moved(o)
@@ -140,7 +140,7 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.Incar
 		}
 		return
 	}
-	if m := n.env.Topology.Load().Of(to); m != nil {
+	if m := n.env.Topology.Load().ByIncarnation(to); m != nil {
 		n.peers.SendResponse(m.Number, a) // if it is lost, it is sent again
 	}
 }
@@ -155,7 +155,7 @@ func (n *Coordinators) Take(a *engine.SagaResponse) {
 
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
 func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
-	if m, _ := n.env.Topology.Load().Heir(a.From); m != nil {
+	if m, _ := n.env.Topology.Load().Successor(a.From); m != nil {
 		n.sendRequest(nil, m.Number, a.From, n.orphan(a))
 	}
 }
@@ -226,7 +226,7 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	n.mu.Unlock()
 	for _, name := range keys {
 		n.at(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
-			func(to directory.Number, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
+			func(to directory.MemberNumber, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
 	}
 }
 
@@ -234,14 +234,14 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 func (n *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
 		n.at(w.Key, (*engine.Engine).Unwatch, w.DB,
-			func(to directory.Number, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
+			func(to directory.MemberNumber, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
 	}
 }
 
 // at calls here on the shard of a key if this node has it, else there, which sends a message
 // to its node. The message may be lost. Then the waiter or watch ends when the shard next
 // uses it.
-func (n *Coordinators) at(name []byte, here func(*engine.Engine, *keyspace.Key), db int, there func(directory.Number, int)) {
+func (n *Coordinators) at(name []byte, here func(*engine.Engine, *keyspace.Key), db int, there func(directory.MemberNumber, int)) {
 	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)
 	if primary := d.Assignments[index].Primary; primary != d.Self {

@@ -37,7 +37,7 @@ func (r *RecoveredState) Take(shard int) Kept {
 		return Kept{}
 	}
 	delete(r.shards, shard)
-	return Kept{Kept: directory.Kept{Shard: shard, Epoch: d.Epoch, Move: d.Move}, Data: d.KS, Past: r.past}
+	return Kept{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Past: r.past}
 }
 
 // Revive brings back the participants of the process's sagas once its shards were taken.
@@ -73,7 +73,7 @@ func (r *RecoveredState) Keep(d *directory.Topology, of directory.IncarnationID)
 func (n *Node) handedOver(before, d *directory.Topology) map[directory.IncarnationID]*RecoveredState {
 	shards := map[directory.IncarnationID][]int{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.HandedOver() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == d.Self && a.FromSwitchover() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}

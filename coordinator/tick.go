@@ -17,7 +17,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
 	// done makes a shard do a turn if it is free, and tells whether it has done all.
 	done := func(h *shard.Handle) (free, all bool) {
-		if !h.Mailbox.TryAcquire() {
+		if !h.Mailbox.TryLock() {
 			return false, false
 		}
 		defer h.Mailbox.Unlock()

@@ -17,11 +17,11 @@ import (
 func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gateway, clients []*redis.Client) {
 	t.Helper()
 	d := &directory.Topology{
-		Slots: directory.Even(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", Cluster: "test",
+		Slots: directory.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", ClusterName: "test",
 		Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 1}
+		d.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -41,13 +41,13 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{SlotsPort: g.SlotsAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
+			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{ClusterModePort: g.SlotsAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i, g := range nodes {
 		mine := *d
-		mine.Self = directory.Number(i + 1)
+		mine.Self = directory.MemberNumber(i + 1)
 		g.Follow(&mine)
 	}
 	for _, g := range nodes {

@@ -48,7 +48,7 @@ func atRest(t testing.TB, g *gateway.Gateway) {
 			last, since = d, time.Now()
 		}
 		for i := range d.Assignments {
-			if d.Mine(i) {
+			if d.IsLocal(i) {
 				own++
 			}
 		}
@@ -110,15 +110,15 @@ func TestCopiesNeedRoom(t *testing.T) {
 	})
 	next := placement.Replicas(d.Members, d.Self, 1)[0]
 	partner := nodes[slices.IndexFunc(nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
-	key := func(of directory.Number, i int) string {
+	key := func(of directory.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
 				return k
 			}
 		}
 	}
-	write := func(of directory.Number, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
-	copied := func(n directory.Number) bool {
+	write := func(of directory.MemberNumber, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
+	copied := func(n directory.MemberNumber) bool {
 		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
@@ -158,7 +158,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	before := owner.Node.Env.Topology.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
-	d.Me().IncarnationID, d.Me().Incarnation = d.LastIncarnationID+1, 0
+	d.LocalMember().IncarnationID, d.LocalMember().Incarnation = d.LastIncarnationID+1, 0
 	for i := range d.Assignments {
 		d.Assignments[i].Primary = heir.Node.Env.Topology.Load().Self
 	}
@@ -168,7 +168,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	}
 	owner.Log().Pass()
 	time.Sleep(100 * time.Millisecond) // for what must not come
-	has, err := heir.TakeCopy(before.Me().IncarnationID)
+	has, err := heir.TakeCopy(before.LocalMember().IncarnationID)
 	if err != nil || has == nil {
 		t.Fatal("there is no copy: ", err)
 	}

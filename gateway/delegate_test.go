@@ -21,7 +21,7 @@ func TestCallsAreSentWhole(t *testing.T) {
 		owner := at % len(nodes)
 		commands := func() uint64 {
 			h := nodes[owner].Node.Env.Shards[at]
-			for !h.Mailbox.TryAcquireSpin() {
+			for !h.Mailbox.TryLockSpin() {
 			}
 			defer h.Mailbox.Unlock()
 			return h.Engine.Commands

@@ -233,7 +233,7 @@ func awaitOpen(ctx context.Context, g *Gateway) {
 	}
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < sealTimeout; time.Sleep(time.Millisecond) {
 		d := g.member.Topology()
-		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }) {
+		if !slices.ContainsFunc(g.Node.Env.Shards, func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }) {
 			return
 		}
 	}

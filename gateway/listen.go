@@ -115,11 +115,13 @@ func (l *listeners) certEnds(c *ClusterConfig) func() time.Time {
 	forNodes := c != nil && c.TLS != nil
 	switch {
 	case l.certs != nil && forNodes:
-		return func() time.Time { return slices.MinFunc([]time.Time{l.certs.Ends(), c.TLS.Ends()}, time.Time.Compare) }
+		return func() time.Time {
+			return slices.MinFunc([]time.Time{l.certs.Ends(), c.TLS.NotAfter()}, time.Time.Compare)
+		}
 	case l.certs != nil:
 		return l.certs.Ends
 	case forNodes:
-		return c.TLS.Ends
+		return c.TLS.NotAfter
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints: directory.Endpoints{
-			SlotsPort: g.at.slots.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
+			ClusterModePort: g.at.slots.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
 			Announced: settings.Announced(g.Server.Config),
 		},
 		ClientPort: g.at.plain.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
@@ -140,7 +140,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	g.member = &member{g: g, Cluster: m, peerListener: l.(*net.TCPListener), replicationFactor: c.ReplicationFactor, dir: c.Dir, isolated: c.Isolated}
 	if !c.Isolated {
 		gossipPort, _ := m.Ports()
-		g.member.joinCommand = suggest.Join(m.Topology().Cluster, c.Host, gossipPort, c.JoinOptions)
+		g.member.joinCommand = suggest.Join(m.Topology().ClusterName, c.Host, gossipPort, c.JoinOptions)
 	}
 	g.movers.decide = m
 	cfg.Shards, cfg.PeerListener = m.Topology().Shards(), g.member.peerListener
@@ -183,7 +183,7 @@ func (w waiting) Status(context.Context) (*session.ClusterStatus, error) {
 		return nil, errors.New("this node does not know the cluster any more, and joins it anew")
 	}
 	st := session.StatusOf(d)
-	st.Judge(false, func(directory.Number) bool { return false })
+	st.Judge(false, func(directory.MemberNumber) bool { return false })
 	miss(st, w.Missing())
 	return st, nil
 }
@@ -258,7 +258,7 @@ func (m *member) compare() {
 func (m *member) loads() (loads []catalog.ShardLoad) {
 	d := m.g.Node.Env.Topology.Load()
 	for i, h := range m.g.Node.Env.Shards {
-		if d.Mine(i) && h.RemotePrimary() == 0 {
+		if d.IsLocal(i) && h.RemotePrimary() == 0 {
 			resident := h.Engine.Resident.Load()
 			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, Work: int64(m.g.Server.Samples.Work.Of(i))})
 		}
@@ -341,7 +341,7 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 }
 
 // keysOf returns how many keys the shards of a node have.
-func keysOf(st *session.ClusterStatus, n directory.Number) (keys int64) {
+func keysOf(st *session.ClusterStatus, n directory.MemberNumber) (keys int64) {
 	for i := range st.Shards {
 		switch s := &st.Shards[i]; {
 		case s.Primary != n:
@@ -384,7 +384,7 @@ func (g *Gateway) Membership() string {
 	if n := len(d.Members); n > 1 {
 		nodes = fmt.Sprintf("%d nodes", n)
 	}
-	about := fmt.Sprintf("%s, %s; this one is %s", d.Cluster, nodes, g.member.Name())
+	about := fmt.Sprintf("%s, %s; this one is %s", d.ClusterName, nodes, g.member.Name())
 	if gossip != membership.DefaultPort { // which --join does not need to be told
 		about += fmt.Sprintf(", gossip port %d", gossip)
 	}

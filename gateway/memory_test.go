@@ -137,9 +137,9 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 func settledOn(t *testing.T, g *gateway.Gateway, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
-		d, owned := g.Node.Env.Topology.Load(), map[directory.Number]int{}
+		d, owned := g.Node.Env.Topology.Load(), map[directory.MemberNumber]int{}
 		for _, a := range d.Assignments {
-			if owned[a.Primary]++; a.To != 0 || a.Bare || len(d.InSync(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
+			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
 				return false
 			}
 		}

@@ -65,7 +65,7 @@ func (m *movers) follow(d *directory.Topology) {
 	}
 	for i, p := range d.Assignments {
 		v := m.live[i]
-		if v == nil && p.To != 0 && (p.Primary == d.Self || p.To == d.Self) {
+		if v == nil && p.MoveTarget != 0 && (p.Primary == d.Self || p.MoveTarget == d.Self) {
 			v = newMover(m, i)
 			m.live[i] = v
 			m.done.Go(v.run)
@@ -77,7 +77,7 @@ func (m *movers) follow(d *directory.Topology) {
 }
 
 // hear handles a frame, on an event loop. It drops a frame without a mover: that is early, and is sent again, or late.
-func (m *movers) hear(from directory.Number, content []byte, _ func([]byte)) error {
+func (m *movers) hear(from directory.MemberNumber, content []byte, _ func([]byte)) error {
 	f, err := migrate.Parse(content)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (m *movers) hear(from directory.Number, content []byte, _ func([]byte)) err
 }
 
 // linked is called, on an event loop, when there is a stream to a peer again.
-func (m *movers) linked(to directory.Number) {
+func (m *movers) linked(to directory.MemberNumber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range m.live {

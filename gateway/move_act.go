@@ -39,7 +39,7 @@ func (v *mover) send(f *migrate.Frame) {
 	body := f.Body
 	switch f.Kind {
 	case migrate.FrameChunk:
-		to = v.begun.To
+		to = v.begun.MoveTarget
 	case migrate.FrameAck:
 		body = v.appendCommands(nil)
 	}
@@ -106,7 +106,7 @@ func (v *mover) work(r result, f func(e *engine.Engine, r *result)) {
 
 // onShard runs f on the shard: at once if that is idle, else by a message.
 func (v *mover) onShard(f func(e *engine.Engine)) {
-	if l := v.handle.Mailbox; l.TryAcquireSpin() {
+	if l := v.handle.Mailbox; l.TryLockSpin() {
 		l.Invoke(shard.Func(f))
 		l.Unlock()
 		return

@@ -13,7 +13,7 @@ import (
 )
 
 // keyAt returns a key whose shard is at a node.
-func (s *stage) keyAt(node directory.Number, name string) string {
+func (s *stage) keyAt(node directory.MemberNumber, name string) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Primary == node {
 			return key
@@ -62,8 +62,8 @@ func (s *stage) served(got chan popped, key, value string) {
 // two others, and if only one of its keys has moved.
 func TestBlockedWhileMoving(t *testing.T) {
 	s := newStage(t, 3, 6)
-	for from := directory.Number(1); from <= 3; from++ {
-		for step := directory.Number(1); step <= 2; step++ {
+	for from := directory.MemberNumber(1); from <= 3; from++ {
+		for step := directory.MemberNumber(1); step <= 2; step++ {
 			to := (from+step-1)%3 + 1
 			key, other := s.keyAt(from, "key"), s.keyAt(to, "other")
 			c := s.clients[0]
@@ -101,7 +101,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 		waits = append(waits, pop(t.Context(), clients, 0, key, own))
 		s.waiting(clients, int64(i+1))
 	}
-	for to := directory.Number(2); to > 0; to-- {
+	for to := directory.MemberNumber(2); to > 0; to-- {
 		s.carry(s.shardOf(key), to)
 		s.eventually("all stand in the queue again", func() bool { return s.standing(s.shardOf(key)) == n+1 })
 	}

@@ -6,10 +6,10 @@ import "github.com/troupedb/troupe/actors/directory"
 func (g *Gateway) Decide(d decider) { g.movers.decide = d }
 
 // Suspect says whether a peer is taken not to answer.
-func (g *Gateway) Suspect(n directory.Number, suspected bool) { g.peers.Suspect(n, suspected) }
+func (g *Gateway) Suspect(n directory.MemberNumber, suspected bool) { g.peers.Suspect(n, suspected) }
 
 // Sever breaks the streams to a peer, which are dialled again.
-func (g *Gateway) Sever(n directory.Number) {
+func (g *Gateway) Sever(n directory.MemberNumber) {
 	g.peers.Suspect(n, true)
 	g.peers.Suspect(n, false)
 }

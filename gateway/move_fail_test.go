@@ -103,7 +103,7 @@ func TestMovesOverBrokenStreams(t *testing.T) {
 	for range 40 {
 		time.Sleep(rand.N(200 * time.Millisecond))
 		from := rand.IntN(3)
-		s.nodes[from].Sever(directory.Number((from+1+rand.IntN(2))%3 + 1))
+		s.nodes[from].Sever(directory.MemberNumber((from+1+rand.IntN(2))%3 + 1))
 	}
 	close(stop)
 	done.Wait()
@@ -158,7 +158,7 @@ func TestMoveUndecided(t *testing.T) {
 // A shard that is lost with its owner's process in the middle of a move opens empty
 // where the catalog says, and nothing of the move is left.
 func TestMoveOfWhatIsLost(t *testing.T) {
-	for _, heir := range []directory.Number{1, 2, 3} {
+	for _, heir := range []directory.MemberNumber{1, 2, 3} {
 		t.Run(fmt.Sprint(heir), func(t *testing.T) {
 			s := newStage(t, 3, 3)
 			s.fill(3000)
@@ -172,7 +172,7 @@ func TestMoveOfWhatIsLost(t *testing.T) {
 			})
 			s.change(func(d *directory.Topology) {
 				p := &d.Assignments[0]
-				p.Primary, p.Epoch, p.LostAt, p.To, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
+				p.Primary, p.Epoch, p.LostAt, p.MoveTarget, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
 			})
 			s.settle()
 			for i := range 3000 {
@@ -249,7 +249,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.deaf = false
 	s.mu.Unlock()
 	s.settle()
-	if p := s.assigned(index); p.Primary != 1 || p.To != 0 {
+	if p := s.assigned(index); p.Primary != 1 || p.MoveTarget != 0 {
 		t.Errorf("the shard is at %+v", p)
 	}
 	s.has(1000)

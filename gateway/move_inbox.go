@@ -30,7 +30,7 @@ type inbox struct {
 // events are what has happened since the mover took the last ones.
 type events struct {
 	assigned *known // the newest
-	links    []directory.Number
+	links    []directory.MemberNumber
 	frames   []arrived
 	results  []result
 }
@@ -38,12 +38,12 @@ type events struct {
 // known is where a shard is by the newest directory, and this node's number.
 type known struct {
 	directory.Assignment
-	self directory.Number
+	self directory.MemberNumber
 }
 
 // arrived is a frame from another node.
 type arrived struct {
-	from  directory.Number
+	from  directory.MemberNumber
 	frame migrate.Frame
 }
 
@@ -80,7 +80,7 @@ func (in *inbox) unlearned() bool {
 	return in.assigned != nil
 }
 
-func (in *inbox) linked(to directory.Number) {
+func (in *inbox) linked(to directory.MemberNumber) {
 	in.tell(func() {
 		if !slices.Contains(in.links, to) {
 			in.links = append(in.links, to)
@@ -89,7 +89,7 @@ func (in *inbox) linked(to directory.Number) {
 }
 
 // arrive copies the frame's body.
-func (in *inbox) arrive(from directory.Number, f migrate.Frame) {
+func (in *inbox) arrive(from directory.MemberNumber, f migrate.Frame) {
 	in.tell(func() {
 		if len(in.frames) < maxFrames && in.bytes+len(f.Body) <= maxFrameBytes {
 			f.Body = bytes.Clone(f.Body)

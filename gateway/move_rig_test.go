@@ -77,7 +77,7 @@ func (s *stage) follow(i int, told chan struct{}) {
 		s.mu.Lock()
 		mine := *s.d
 		s.mu.Unlock()
-		mine.Self = directory.Number(i + 1)
+		mine.Self = directory.MemberNumber(i + 1)
 		s.nodes[i].Follow(&mine)
 		s.nodes[i].Follow(&mine) // which does no harm
 	}
@@ -106,15 +106,15 @@ func (s *stage) changeLocked(f func(d *directory.Topology)) {
 }
 
 // begin starts a move and returns its identity, 0 if the shard is there or moving.
-func (s *stage) begin(shard int, to directory.Number) (move uint64) {
+func (s *stage) begin(shard int, to directory.MemberNumber) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.d.Assignments[shard]; p.To != 0 || p.Primary == to {
+	if p := s.d.Assignments[shard]; p.MoveTarget != 0 || p.Primary == to {
 		return 0
 	}
 	s.move++
 	s.changeLocked(func(d *directory.Topology) {
-		d.Assignments[shard].To, d.Assignments[shard].MoveID = to, s.move
+		d.Assignments[shard].MoveTarget, d.Assignments[shard].MoveID = to, s.move
 	})
 	return s.move
 }
@@ -143,13 +143,13 @@ func (s *stage) end(shard int, commit bool) {
 		p := &d.Assignments[shard]
 		if commit {
 			s.commit++
-			p.Primary = p.To
+			p.Primary = p.MoveTarget
 			p.Epoch++
-			p.Since, p.Brought = p.Epoch, p.MoveID
+			p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
 		} else {
 			s.abort++
 		}
-		p.To, p.MoveID = 0, 0
+		p.MoveTarget, p.MoveID = 0, 0
 	})
 }
 
@@ -158,7 +158,7 @@ func (s *stage) abortAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, p := range s.d.Assignments {
-		if p.To != 0 {
+		if p.MoveTarget != 0 {
 			s.end(i, false)
 		}
 	}
@@ -177,7 +177,7 @@ func (s *stage) settle() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, p := range s.d.Assignments {
-			if p.To != 0 {
+			if p.MoveTarget != 0 {
 				return false
 			}
 		}
@@ -200,7 +200,7 @@ func (s *stage) eventually(what string, f func() bool) {
 }
 
 // carry moves a shard and waits for it.
-func (s *stage) carry(shard int, to directory.Number) {
+func (s *stage) carry(shard int, to directory.MemberNumber) {
 	s.t.Helper()
 	if s.begin(shard, to) == 0 {
 		s.t.Fatalf("shard %d cannot move to %d", shard, to)
@@ -218,7 +218,7 @@ func (s *stage) shuffle(pause time.Duration, stop chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(rand.N(2 * pause)):
-			s.begin(rand.IntN(s.nodes[0].Node.Env.Slots.Shards()), directory.Number(rand.IntN(len(s.nodes))+1))
+			s.begin(rand.IntN(s.nodes[0].Node.Env.Slots.Shards()), directory.MemberNumber(rand.IntN(len(s.nodes))+1))
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (v *mover) step(l events) {
 		v.result(&l.results[i])
 	}
 	if s := v.source; s != nil {
-		if v.g.peers.Suspected(v.begun.To) {
+		if v.g.peers.Suspected(v.begun.MoveTarget) {
 			v.carry(s.Suspected(v.now()))
 		}
 		v.carry(s.Tick(v.now(), int(v.handle.Engine.Behind.Load())))
@@ -96,18 +96,18 @@ func (v *mover) learn(k known) {
 			v.ended(k.Assignment)
 		}
 	}
-	if k.To == 0 || v.source != nil || v.target != nil {
+	if k.MoveTarget == 0 || v.source != nil || v.target != nil {
 		return
 	}
 	switch k.self {
 	case k.Primary:
 		v.begin(k.Assignment)
-		if p := v.g.storage.replication; p != nil && p.Exchange(v.ctx, v.shard, k.To) {
+		if p := v.g.storage.replication; p != nil && p.Exchange(v.ctx, v.shard, k.MoveTarget) {
 			return // the newer directory is known already
 		}
 		v.source = migrate.NewSource(v.shard, k.Assignment, v.now())
 		v.carry(v.source.Begin(v.now()))
-	case k.To:
+	case k.MoveTarget:
 		v.begin(k.Assignment)
 		v.target = migrate.NewTarget(v.shard, k.Assignment)
 		v.carry(v.target.Begin())
@@ -119,13 +119,13 @@ func (v *mover) begin(p directory.Assignment) {
 	v.sealed.Store(0)
 	v.proposed, v.pace = 0, pace{}
 	v.commands() // those of before do not count
-	v.g.log.Info("a shard begins to move", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.To)
+	v.g.log.Info("a shard begins to move", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.MoveTarget)
 }
 
 // ended logs the end of a move, and forgets it.
 func (v *mover) ended(now directory.Assignment) {
 	verdict := migrate.Judge(v.begun, now)
-	log := v.g.log.With("shard", v.shard, "move", v.begun.MoveID, "from", v.begun.Primary, "to", v.begun.To,
+	log := v.g.log.With("shard", v.shard, "move", v.begun.MoveID, "from", v.begun.Primary, "to", v.begun.MoveTarget,
 		"end", verdict.String(), "took", time.Since(v.since))
 	if s := v.source; s != nil {
 		st := s.Status()
@@ -154,9 +154,9 @@ func (v *mover) ended(now directory.Assignment) {
 }
 
 // relink tells an engine that there is a stream to a peer again.
-func (v *mover) relink(n directory.Number) {
+func (v *mover) relink(n directory.MemberNumber) {
 	switch {
-	case v.source != nil && n == v.begun.To:
+	case v.source != nil && n == v.begun.MoveTarget:
 		v.carry(v.source.Linked(v.now()))
 	case v.target != nil && n == v.begun.Primary:
 		v.carry(v.target.Linked())
@@ -165,7 +165,7 @@ func (v *mover) relink(n directory.Number) {
 
 func (v *mover) frame(a *arrived) {
 	switch {
-	case v.source != nil && a.from == v.begun.To:
+	case v.source != nil && a.from == v.begun.MoveTarget:
 		if a.frame.Kind == migrate.FrameAck {
 			v.hearCommands(a.frame.Body)
 		}

@@ -210,7 +210,7 @@ func TestMoveBrings(t *testing.T) {
 	a.SAdd(ctx, tagged("set"), 1, 2, 3)
 	a.ZAdd(ctx, tagged("zset"), redis.Z{Score: 1.5, Member: "m"})
 	for range 2 {
-		for to := range directory.Number(2) {
+		for to := range directory.MemberNumber(2) {
 			if s.assigned(s.shardOf(key)).Primary == to+1 {
 				continue
 			}

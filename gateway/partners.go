@@ -61,7 +61,7 @@ func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) 
 }
 
 // HandOver implements partner.Catalog.
-func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool) error {
+func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool) error {
 	return m.Cluster.HandOver(ctx, to, shards, lent, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
@@ -111,7 +111,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 		Outcomes:  func() []changelog.Saga { return g.sagas.Outcomes() },
 		Suspected: g.peers.Suspected,
 		Memory: partner.Memory{
-			Room:  func(n directory.Number) bool { return g.Server.HasMemory(n) },
+			Room:  func(n directory.MemberNumber) bool { return g.Server.HasMemory(n) },
 			Spare: func() int64 { return g.replicaHeadroom() },
 			Node:  &g.Node.Env.Memory.Memory,
 		},

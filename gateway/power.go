@@ -45,7 +45,7 @@ type power struct {
 // begin is called before the disk is read.
 func (p *power) begin(s *storage) {
 	p.s, p.marks.Log = s, s.log
-	if name := clock.Boot(); name != "" {
+	if name := clock.BootID(); name != "" {
 		sum := sha256.Sum256([]byte(name))
 		p.marks.Boot = binary.LittleEndian.Uint64(sum[:]) | 1
 	}
@@ -57,7 +57,7 @@ func (p *power) join(g *Gateway) partner.Disk {
 	if p.flusher.Flush = p.flush; p.s == nil {
 		return partner.Disk{}
 	}
-	if me := g.member.Topology().Me(); me != nil {
+	if me := g.member.Topology().LocalMember(); me != nil {
 		p.incarnation = me.Incarnation
 	}
 	return partner.Disk{
@@ -75,7 +75,7 @@ func (p *power) recall() {
 	defer p.s.mu.Unlock()
 	d := p.g.Node.Env.Topology.Load()
 	for i, a := range d.Assignments {
-		if was, ok := p.s.found.Parted[i]; ok && a.PreferredPrimary == d.Self && a.HandedOver() && a.Epoch == was.Epoch+1 {
+		if was, ok := p.s.found.Parted[i]; ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == was.Epoch+1 {
 			p.s.replication.Keep(i, was.Epoch, was.KS)
 			delete(p.s.found.Parted, i)
 		}
@@ -100,7 +100,7 @@ func (p *power) follow(before, d *directory.Topology) {
 		p.securing.Add(1)
 		p.s.done.Go(func() { p.secure(promoted) })
 	}
-	p.layout.Store(d.Layout())
+	p.layout.Store(d.LayoutVersion())
 }
 
 // secureAgain is after what time checkpoints of shards that were taken over are tried again.
@@ -132,7 +132,7 @@ func (p *power) secure(promoted []*shard.Handle) {
 // secured is partner.Disk.Secured.
 func (p *power) secured(layout uint64) bool {
 	d := p.g.Node.Env.Topology.Load()
-	closed := func(h *shard.Handle) bool { return d.Mine(h.Index) && h.RemotePrimary() != 0 }
+	closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 	return p.layout.Load() == layout && p.securing.Load() == 0 && !slices.ContainsFunc(p.g.Node.Env.Shards, closed)
 }
 

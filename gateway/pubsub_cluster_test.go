@@ -43,11 +43,11 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		loops = 1 // of the streams
 	}
 	c := &choir{t: t, loops: loops, dir: directory.Topology{
-		Slots: directory.Even(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), Cluster: "choir",
+		Slots: directory.EvenSlots(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), ClusterName: "choir",
 		Assignments: make([]directory.Assignment, shards),
 	}}
 	for i := range c.dir.Assignments {
-		c.dir.Assignments[i] = directory.Assignment{Primary: directory.Number(i%members + 1), Epoch: 1}
+		c.dir.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%members + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -67,7 +67,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, directory.Member{
-			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
@@ -98,7 +98,7 @@ func (c *choir) follow(change func(d *directory.Topology)) {
 
 func (c *choir) followAt(node int) {
 	mine := c.dir
-	mine.Self = directory.Number(node + 1)
+	mine.Self = directory.MemberNumber(node + 1)
 	c.nodes[node].Follow(&mine)
 }
 
@@ -666,7 +666,7 @@ func TestLinksThatBreak(t *testing.T) {
 		churn := c.dial(1)
 		for i := range 12 {
 			a := i % 3
-			b := directory.Number((i+1)%3 + 1)
+			b := directory.MemberNumber((i+1)%3 + 1)
 			c.nodes[a].Server.PeerNet.Suspect(b, true)
 			churn.do(fmt.Sprintf("SUBSCRIBE churn%d", i), fmt.Sprintf("subscribe churn%d :%d", i, i+1))
 			c.nodes[a].Server.PeerNet.Suspect(b, false)

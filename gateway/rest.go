@@ -31,7 +31,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	if d := m.Topology(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
 		return errors.New("there are no copies")
 	}
-	if me := m.Topology().Me(); me != nil && me.State == directory.Leaving && !me.Restarting {
+	if me := m.Topology().LocalMember(); me != nil && me.State == directory.Leaving && !me.Restarting {
 		return errors.New("the node was drained, so it leaves for good")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

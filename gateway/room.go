@@ -23,7 +23,7 @@ var errRoom = errors.New("malformed message about a node's free memory")
 
 // hearRoom returns the listener of topicRoom.
 func (g *Gateway) memoryListener() peer.Listener {
-	return func(from directory.Number, content []byte, _ func([]byte)) error {
+	return func(from directory.MemberNumber, content []byte, _ func([]byte)) error {
 		if len(content)%2 != 1 || content[0] > 1 {
 			return errRoom
 		}
@@ -126,8 +126,8 @@ func (a *topologyAge) observe(d *directory.Topology, now time.Time) {
 			up++
 		}
 	}
-	moving := slices.ContainsFunc(d.Assignments, func(s directory.Assignment) bool { return s.To != 0 })
-	if layout := d.Layout(); moving || layout != a.layout || up != a.up || len(d.Members) != a.total {
+	moving := slices.ContainsFunc(d.Assignments, func(s directory.Assignment) bool { return s.MoveTarget != 0 })
+	if layout := d.LayoutVersion(); moving || layout != a.layout || up != a.up || len(d.Members) != a.total {
 		a.layout, a.up, a.total, a.changedAt = layout, up, len(d.Members), now
 	}
 	wait := settleTime

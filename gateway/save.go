@@ -214,7 +214,7 @@ func (k *keeper) tick(now time.Time) {
 // is responsible.
 func (k *keeper) due(now time.Time) bool {
 	set, d := k.settings.Load(), k.g.Node.Env.Topology.Load()
-	lower := func(m directory.Member) bool { return m.Takes() && m.Number < d.Self }
+	lower := func(m directory.Member) bool { return m.AcceptsShards() && m.Number < d.Self }
 	if k.g.Server.Fenced() || k.missing() > 0 || slices.ContainsFunc(d.Members, lower) {
 		return false
 	}

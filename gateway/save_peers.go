@@ -25,7 +25,7 @@ const (
 var errSaveRequest = errors.New("malformed request about a save")
 
 // hear answers a request of another node. It runs on an event loop.
-func (k *keeper) hear(_ directory.Number, request []byte, answer func([]byte)) error {
+func (k *keeper) hear(_ directory.MemberNumber, request []byte, answer func([]byte)) error {
 	if answer == nil || len(request) != 1 {
 		return errSaveRequest
 	}

@@ -328,7 +328,7 @@ func TestDebugOfTheCluster(t *testing.T) {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
 		for i, g := range nodes {
 			for _, h := range g.Node.Env.Shards {
-				until(t, "idle", h.Mailbox.TryAcquire)
+				until(t, "idle", h.Mailbox.TryLock)
 				if h.Engine.KS.ActiveExpiryOff != off {
 					t.Errorf("node %d, shard %d: off is %v", i+1, h.Index, !off)
 				}

@@ -122,7 +122,7 @@ func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 	}
 	c := *cfg.Cluster
 	d := g.member.Topology()
-	if me := d.Me(); me != nil {
+	if me := d.LocalMember(); me != nil {
 		c.PeerPort, c.GossipPort, c.ActorPort = me.PeerPort, me.GossipPort, me.ActorPort
 	}
 	c.Join = slices.Clone(c.Join)
@@ -351,7 +351,7 @@ func (s *shutdown) leave(ctx context.Context, m *member, keeps bool) error {
 			return err
 		case <-ticker.C:
 			if left := m.Owned(); left != last {
-				s.tellLeft(left, last == 0, m.Topology().Me())
+				s.tellLeft(left, last == 0, m.Topology().LocalMember())
 				last = left
 			}
 		}
@@ -363,7 +363,7 @@ func (s *shutdown) leave(ctx context.Context, m *member, keeps bool) error {
 func (s *shutdown) tellLeft(shards int, first bool, me *directory.Member) {
 	text := fmt.Sprintf("Handing over to the other nodes: %s left.", count(int64(shards), "shard"))
 	switch {
-	case first && me != nil && me.Disk != 0:
+	case first && me != nil && me.DiskID != 0:
 		text += " Another Ctrl-C leaves them on this node's disk."
 	case first:
 		text += " Another Ctrl-C loses them."

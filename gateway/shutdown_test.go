@@ -14,7 +14,7 @@ func busyShard(t *testing.T, g *gateway.Gateway) (release func()) {
 	t.Helper()
 	for _, h := range g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
-			eventually(t, "an idle shard", h.Mailbox.TryAcquire)
+			eventually(t, "an idle shard", h.Mailbox.TryLock)
 			return h.Mailbox.Unlock
 		}
 	}

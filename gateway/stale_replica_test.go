@@ -83,14 +83,14 @@ func (c *observedCluster) directory(i int) *directory.Topology {
 }
 
 // index returns the position of a member in nodes.
-func (c *observedCluster) index(n directory.Number) int {
+func (c *observedCluster) index(n directory.MemberNumber) int {
 	return slices.IndexFunc(c.nodes, func(g *gateway.Gateway) bool { return g.Node.Env.Topology.Load().Self == n })
 }
 
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.
 func (c *observedCluster) fill(i int) (keys []string) {
 	for n := 0; len(keys) < 10; n++ {
-		if key := fmt.Sprint("key", n); c.directory(i).Mine(c.nodes[i].Node.Env.ShardOf([]byte(key))) {
+		if key := fmt.Sprint("key", n); c.directory(i).IsLocal(c.nodes[i].Node.Env.ShardOf([]byte(key))) {
 			expect(c.t, c.clients[i], "OK", "SET", key, key)
 			keys = append(keys, key)
 		}
@@ -159,7 +159,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			t.Parallel()
 			c := startObserved(t, 3, 2)
 			const primary = 1
-			replica := c.index(c.directory(primary).Me().InSync[0].Member)
+			replica := c.index(c.directory(primary).LocalMember().InSync[0].Member)
 			keys := c.fill(primary)
 
 			resume := sync.OnceFunc(c.nodes[replica].BlockReplication())

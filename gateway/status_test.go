@@ -11,10 +11,10 @@ import (
 // TestFill: a status has what was reported, and says what nobody has.
 func TestFill(t *testing.T) {
 	d := &directory.Topology{
-		Slots: directory.Even(4), Epoch: 9, Self: 1,
+		Slots: directory.EvenSlots(4), Epoch: 9, Self: 1,
 		Members: []directory.Member{{Number: 1}, {Number: 2}, {Number: 3}},
 		Assignments: []directory.Assignment{
-			{Primary: 1, Epoch: 1}, {Primary: 1, Epoch: 1, To: 2, MoveID: 7}, {Primary: 2, Epoch: 1, To: 1, MoveID: 8}, {Primary: 2, Epoch: 1},
+			{Primary: 1, Epoch: 1}, {Primary: 1, Epoch: 1, MoveTarget: 2, MoveID: 7}, {Primary: 2, Epoch: 1, MoveTarget: 1, MoveID: 8}, {Primary: 2, Epoch: 1},
 		},
 	}
 	st := session.StatusOf(d)

@@ -187,7 +187,7 @@ func (s *storage) take(shard int) coordinator.Kept {
 		return coordinator.Kept{}
 	}
 	delete(s.found.Shards, shard)
-	return coordinator.Kept{Kept: directory.Kept{Shard: shard, Epoch: d.Epoch, Move: d.Move}, Data: d.KS, Past: s.recoveredTxns}
+	return coordinator.Kept{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Past: s.recoveredTxns}
 }
 
 // ID implements cluster.Disk.
@@ -198,11 +198,11 @@ func (s *storage) ID() uint64 {
 }
 
 // Kept implements cluster.Disk.
-func (s *storage) Kept() (all []directory.Kept) {
+func (s *storage) Kept() (all []directory.StoredShard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, d := range s.found.Shards { // the order has no effect
-		all = append(all, directory.Kept{Shard: i, Epoch: d.Epoch, Move: d.Move})
+		all = append(all, directory.StoredShard{Shard: i, Epoch: d.Epoch, MoveID: d.Move})
 	}
 	return all
 }

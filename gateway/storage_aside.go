@@ -56,13 +56,13 @@ func listSetAside(dir string, d *directory.Topology) (all []setAside) {
 // pruneSetAside removes, in the background, the redundant directories once every shard has a replica again, and any
 // directories beyond maxSetAside. It is called about once a second.
 func (s *storage) pruneSetAside(d *directory.Topology) {
-	if s.dir == "" || d.Me() == nil || !s.pruning.CompareAndSwap(false, true) {
+	if s.dir == "" || d.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return
 	}
 	s.done.Go(func() {
 		all, waiting := listSetAside(s.dir, d), false
 		for i, old := range all {
-			if len(all)-i <= maxSetAside && (!old.redundant || d.ReplicationFactor > 1 && d.Spare() == 0) {
+			if len(all)-i <= maxSetAside && (!old.redundant || d.ReplicationFactor > 1 && d.FaultTolerance() == 0) {
 				waiting = waiting || old.redundant
 			} else if err := persist.Remove(old.path); err != nil {
 				s.logger.Warn("cannot remove an outdated data directory", "directory", old.path, "error", err)

@@ -55,7 +55,7 @@ func (g *Gateway) initPeers(cfg *Config, riders peer.Riders) {
 // Follow makes the node follow a newer directory. Calls must not overlap.
 func (g *Gateway) Follow(d *directory.Topology) {
 	before := g.Node.Env.Topology.Load()
-	if p, was, is := g.storage.replication, before.Me(), d.Me(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
+	if p, was, is := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
 		p.CloseLinks()
 	}
 	if g.Node.Follow(d) {
@@ -73,7 +73,7 @@ func (g *Gateway) Follow(d *directory.Topology) {
 }
 
 // Joined tells whether there is a stream to a member, or it is this node.
-func (g *Gateway) Joined(number directory.Number) bool {
+func (g *Gateway) Joined(number directory.MemberNumber) bool {
 	return number == g.Node.Env.Topology.Load().Self || g.peers.Reachable(number)
 }
 

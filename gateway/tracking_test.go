@@ -217,7 +217,7 @@ func TestCopiesEqualTheData(t *testing.T) {
 	writing.Go(func() {
 		for i := range s.nodes {
 			time.Sleep(200 * time.Millisecond)
-			s.nodes[i].Sever(directory.Number((i+1)%3 + 1))
+			s.nodes[i].Sever(directory.MemberNumber((i+1)%3 + 1))
 		}
 	})
 	writing.Wait()

@@ -49,7 +49,7 @@ func (g *Gateway) QuorumWarning() string {
 		needed = d.Member(d.Voters[0]).Name
 	}
 	until := "it is back"
-	if slices.ContainsFunc(d.Members, func(m directory.Member) bool { return m.Disk == 0 && slices.Contains(d.Voters, m.Number) }) {
+	if slices.ContainsFunc(d.Members, func(m directory.Member) bool { return m.DiskID == 0 && slices.Contains(d.Voters, m.Number) }) {
 		until = "you say `troupe cluster recover`" // its vote ends with its process
 	}
 	witness := g.member.joinCommand + " --witness"
@@ -59,6 +59,6 @@ func (g *Gateway) QuorumWarning() string {
 
 // witnesses tells whether this node is one.
 func witnesses(d *directory.Topology) bool {
-	me := d.Me()
+	me := d.LocalMember()
 	return me != nil && me.Witness
 }

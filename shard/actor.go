@@ -25,15 +25,17 @@ type Handle struct {
 
 // Owner returns the number of the other node that has the shard, 0 if this one has
 // it. It is a hint, as of the last Settle: the engine knows for sure.
-func (h *Handle) RemotePrimary() directory.Number { return directory.Number(h.remotePrimary.Load()) }
+func (h *Handle) RemotePrimary() directory.MemberNumber {
+	return directory.MemberNumber(h.remotePrimary.Load())
+}
 
 // Settle says which other node has the shard, 0: this one.
-func (h *Handle) Settle(primary directory.Number) { h.remotePrimary.Store(uint32(primary)) }
+func (h *Handle) Settle(primary directory.MemberNumber) { h.remotePrimary.Store(uint32(primary)) }
 
 // Do carries out a task of a saga on this goroutine, unless the shard is busy. A panic is the
 // supervisor's matter.
 func (h *Handle) Do(t *engine.Task) (idle bool) {
-	if !h.Mailbox.TryAcquireSpin() {
+	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
 	idle = true // also if this panics

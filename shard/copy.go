@@ -149,7 +149,7 @@ func (h *Handle) Call(f func(*engine.Engine)) {
 		defer close(ended)
 		f(e)
 	})
-	if h.Mailbox.TryAcquireSpin() {
+	if h.Mailbox.TryLockSpin() {
 		h.Mailbox.Invoke(run)
 		h.Mailbox.Unlock()
 	} else {

@@ -46,14 +46,14 @@ func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log 
 	}
 	n := &limited{
 		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(),
-		slots: directory.Even(count), now: enginetest.StartTime, events: map[string]int{},
+		slots: directory.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
 	}
 	n.cfg.MaxMemory, n.cfg.Policy, n.cfg.Notify = limit, policy, ^(engine.NotifyNew | engine.NotifyMiss)
 	n.cfg.LFU = policy.LFU()
 	n.actors = system.New(slog.New(slog.DiscardHandler))
 	handlers := engine.Handlers(table, commands)
 	for i := range count {
-		first, slots := directory.Range(i, count)
+		first, slots := directory.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: uint64(i), Handlers: handlers, Effects: n,
 			Config: n.cfg, Memory: &n.memory.Memory, Changes: log.Shard(i),
@@ -93,7 +93,7 @@ func (n *limited) do(words ...string) string {
 	}
 	in := slot.Of(args[key])
 	h := n.shards[n.slots.Shard(in)]
-	for !h.Mailbox.TryAcquire() { // it has just been started
+	for !h.Mailbox.TryLock() { // it has just been started
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Unlock()

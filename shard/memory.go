@@ -124,7 +124,7 @@ func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 		case h == locked:
 			h.Mailbox.Invoke(freeSome)
 			freed = true
-		case h.Mailbox.TryAcquireSpin():
+		case h.Mailbox.TryLockSpin():
 			h.Mailbox.Invoke(freeSome)
 			h.Mailbox.Unlock()
 			freed = true
@@ -263,7 +263,7 @@ func (v *evictor) visit(at int, f Func, tries int) (there bool) {
 
 // acquire takes the ownership of a shard's mailbox. Between two tries it sleeps, as the owner may wait for a processor.
 func acquire(h *Handle, tries int) bool {
-	for ; !h.Mailbox.TryAcquire(); time.Sleep(busyNap) {
+	for ; !h.Mailbox.TryLock(); time.Sleep(busyNap) {
 		if tries--; tries == 0 {
 			return false
 		}

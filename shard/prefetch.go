@@ -62,7 +62,7 @@ func (a *Prefetcher) acquire() {
 		h.Engine.PrefetchFields()
 	}
 	all := len(a.shards)
-	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.Mailbox.TryAcquire() }); len(a.shards) < all {
+	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.Mailbox.TryLock() }); len(a.shards) < all {
 		a.list = slices.DeleteFunc(a.list, func(c lookup) bool { return !slices.Contains(a.shards, c.h) })
 	}
 }

@@ -3,7 +3,7 @@ package clock
 import "syscall"
 
 // Boot names this start of the machine, "": the system does not tell.
-func Boot() string {
+func BootID() string {
 	name, _ := syscall.Sysctl("kern.bootsessionuuid")
 	return name
 }

@@ -7,7 +7,7 @@ import (
 
 // Boot names this start of the machine, "": the system does not tell. All containers of a
 // machine have the same one.
-func Boot() string {
+func BootID() string {
 	if name := os.Getenv("TROUPE_TEST_BOOT"); name != "" { // for tests of a loss of power
 		return name
 	}

@@ -8,13 +8,13 @@ import (
 // Every slot has one shard; the shards' ranges are contiguous, equal, and cover all.
 func TestEven(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 7, 16, 1000, 1024, SlotCount - 1, SlotCount} {
-		s := Even(n)
+		s := EvenSlots(n)
 		if s.Shards() != n {
 			t.Errorf("%d shards, want %d", s.Shards(), n)
 		}
 		next := 0
 		for i := range n {
-			first, count := Range(i, n)
+			first, count := SlotRange(i, n)
 			if first != next || count < SlotCount/n || count > SlotCount/n+1 {
 				t.Fatalf("shard %d of %d has %d slots from %d on, want them from %d on", i, n, count, first, next)
 			}
@@ -30,14 +30,14 @@ func TestEven(t *testing.T) {
 		}
 	}
 	// A number that is no slot finds a shard all the same, and panics nowhere.
-	if got := Even(16).Shard(SlotCount + 5); got != Even(16).Shard(5) {
+	if got := EvenSlots(16).Shard(SlotCount + 5); got != EvenSlots(16).Shard(5) {
 		t.Errorf("slot 16389 is shard %d's", got)
 	}
 }
 
 func TestMembers(t *testing.T) {
 	d := &Topology{
-		Slots: Even(2), Self: 7,
+		Slots: EvenSlots(2), Self: 7,
 		Members:     []Member{{Number: 2, ID: "b"}, {Number: 7, ID: "a"}, {Number: MaxMembers, ID: "c"}},
 		Assignments: []Assignment{{Primary: 7}, {Primary: 2}},
 	}
@@ -52,10 +52,10 @@ func TestMembers(t *testing.T) {
 	if d.Member(0) != nil || d.Member(1) != nil || d.ByID("") != nil || d.ByID("d") != nil {
 		t.Error("strangers are members")
 	}
-	if d.Me().ID != "a" || !d.Mine(0) || d.Mine(1) {
-		t.Errorf("this node is %v and has shard 0: %v, 1: %v", d.Me(), d.Mine(0), d.Mine(1))
+	if d.LocalMember().ID != "a" || !d.IsLocal(0) || d.IsLocal(1) {
+		t.Errorf("this node is %v and has shard 0: %v, 1: %v", d.LocalMember(), d.IsLocal(0), d.IsLocal(1))
 	}
-	if (&Topology{Self: 3}).Me() != nil {
+	if (&Topology{Self: 3}).LocalMember() != nil {
 		t.Error("a node that is no member is one")
 	}
 }
@@ -72,34 +72,34 @@ func TestSurvives(t *testing.T) {
 		{"its process is another one by now", func(d *Topology) { d.Members[1].IncarnationID = 9 }, false},
 		{"it is down", func(d *Topology) { d.Members[1].State = Down }, false},
 		{"it leaves", func(d *Topology) { d.Members[1].State = Leaving }, true},
-		{"it lacks a shard", func(d *Topology) { d.Assignments[1].Bare = true }, false},
-		{"a copy of the other one lacks a shard", func(d *Topology) { d.Assignments[0].Bare = true }, true},
+		{"it lacks a shard", func(d *Topology) { d.Assignments[1].UnderReplicated = true }, false},
+		{"a copy of the other one lacks a shard", func(d *Topology) { d.Assignments[0].UnderReplicated = true }, true},
 	} {
 		d := &Topology{
-			Slots: Even(2), Members: []Member{{Number: 1, IncarnationID: 4, Standing: Standing{State: Down}}, {Number: 2, IncarnationID: 5}},
+			Slots: EvenSlots(2), Members: []Member{{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5}},
 			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
 		d.Members[0].InSync[0] = Replica{2, 5}
 		c.change(d)
-		if got := d.Survives(1); got != c.want {
+		if got := d.CanFailOver(1); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
-		if d.Spare() != 0 {
+		if d.FaultTolerance() != 0 {
 			t.Errorf("%s: nobody has a copy of 2's", c.name)
 		}
-		if d.Assignments[0].Primary = 1; c.name == "a copy" && d.Spare() != 1 {
-			t.Errorf("%d can be lost, not one", d.Spare())
+		if d.Assignments[0].Primary = 1; c.name == "a copy" && d.FaultTolerance() != 1 {
+			t.Errorf("%d can be lost, not one", d.FaultTolerance())
 		}
 	}
 }
 
 func TestSingle(t *testing.T) {
-	d := Single(Even(5))
-	if d.Me() == nil || len(d.Assignments) != 5 || d.ClusterID != "" {
+	d := SingleNode(EvenSlots(5))
+	if d.LocalMember() == nil || len(d.Assignments) != 5 || d.ClusterID != "" {
 		t.Errorf("alone: %+v", d)
 	}
 	for i := range d.Assignments {
-		if !d.Mine(i) || d.Assignments[i].Epoch == 0 {
+		if !d.IsLocal(i) || d.Assignments[i].Epoch == 0 {
 			t.Errorf("shard %d: %+v", i, d.Assignments[i])
 		}
 	}

@@ -8,10 +8,10 @@ type Slots struct{ shards int }
 
 // Even returns the map that gives each of n shards a contiguous, equal range of
 // slots, 1 ≤ n ≤ SlotCount.
-func Even(n int) *Slots { return &Slots{shards: n} }
+func EvenSlots(n int) *Slots { return &Slots{shards: n} }
 
 // Range returns the slots of shard i of n.
-func Range(i, n int) (first, count int) {
+func SlotRange(i, n int) (first, count int) {
 	first = i * SlotCount / n
 	return first, (i+1)*SlotCount/n - first
 }

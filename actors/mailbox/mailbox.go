@@ -10,7 +10,7 @@ import (
 
 // States of a mailbox.
 const (
-	free int32 = iota
+	unlocked int32 = iota
 	locked
 )
 
@@ -18,7 +18,7 @@ const (
 const throughput = 64
 
 // maxHelped is how many posted messages an owner runs before it releases the mailbox.
-const maxHelped = 8
+const maxRunOnUnlock = 8
 
 // maxSpins is how often TryAcquireSpin tries: for about a microsecond. Most commands
 // end within that, and posting a message costs several. With one processor there is
@@ -37,7 +37,7 @@ type Mailbox struct {
 
 	invoker    actor.MessageInvoker
 	dispatcher actor.Dispatcher
-	recovered  atomic.Uint64
+	panics     atomic.Uint64
 	spins      int
 }
 
@@ -91,15 +91,15 @@ func (m *Mailbox) PostSystemMessage(message any) {
 
 // TryAcquire makes the caller the owner if the actor is idle and its queue is empty,
 // so that a caller never overtakes a message that was posted before.
-func (m *Mailbox) TryAcquire() bool {
-	return m.state.Load() == free && m.pending.Load() == 0 && !m.suspended.Load() &&
-		m.state.CompareAndSwap(free, locked)
+func (m *Mailbox) TryLock() bool {
+	return m.state.Load() == unlocked && m.pending.Load() == 0 && !m.suspended.Load() &&
+		m.state.CompareAndSwap(unlocked, locked)
 }
 
 // TryAcquireSpin is TryAcquire, tried for about a microsecond.
-func (m *Mailbox) TryAcquireSpin() bool {
+func (m *Mailbox) TryLockSpin() bool {
 	for range m.spins {
-		if m.TryAcquire() {
+		if m.TryLock() {
 			return true
 		}
 		if m.pending.Load() > 0 {
@@ -113,7 +113,7 @@ func (m *Mailbox) TryAcquireSpin() bool {
 // meanwhile, so that a moment's contention costs no switch of goroutines. These are
 // maxHelped at most, so that the next owner need not wait long; a drain runs the rest.
 func (m *Mailbox) Unlock() {
-	for range maxHelped {
+	for range maxRunOnUnlock {
 		if m.pending.Load() == 0 {
 			break
 		}
@@ -123,7 +123,7 @@ func (m *Mailbox) Unlock() {
 		}
 		m.Invoke(message)
 	}
-	m.state.Store(free)
+	m.state.Store(unlocked)
 	if m.pending.Load() > 0 {
 		m.schedule()
 	}
@@ -156,13 +156,13 @@ func (m *Mailbox) Invoke(message any) (ok bool) {
 
 // Escalate tells the supervisor of a panic that a message has caused.
 func (m *Mailbox) Escalate(reason, message any) {
-	m.recovered.Add(1)
+	m.panics.Add(1)
 	m.suspended.Store(true)
 	m.invoker.EscalateFailure(reason, message)
 }
 
 // Recovered returns how many panics the actor's messages have caused.
-func (m *Mailbox) Recovered() uint64 { return m.recovered.Load() }
+func (m *Mailbox) Panics() uint64 { return m.panics.Load() }
 
 // runnable tells whether a drain would find something to do.
 func (m *Mailbox) runnable() bool {
@@ -178,7 +178,7 @@ func (m *Mailbox) runnable() bool {
 }
 
 func (m *Mailbox) schedule() {
-	if m.runnable() && m.state.CompareAndSwap(free, locked) {
+	if m.runnable() && m.state.CompareAndSwap(unlocked, locked) {
 		m.dispatcher.Schedule(m.drain)
 	}
 }
@@ -199,7 +199,7 @@ func (m *Mailbox) drain() {
 			runtime.Gosched()
 		}
 	}
-	m.state.Store(free)
+	m.state.Store(unlocked)
 	m.schedule() // for messages posted since the queue was seen empty
 }
 

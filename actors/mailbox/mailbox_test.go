@@ -67,14 +67,14 @@ func eventually(t testing.TB, ok func() bool) {
 // acquire waits until the test owns the mailbox.
 func acquire(t testing.TB, l *mailbox.Mailbox) {
 	t.Helper()
-	eventually(t, l.TryAcquire)
+	eventually(t, l.TryLock)
 }
 
 func TestLeaseKeepsOthersOut(t *testing.T) {
 	c := &counting{}
 	system, pid, l := spawn(t, c)
 	acquire(t, l)
-	if l.TryAcquire() {
+	if l.TryLock() {
 		t.Fatal("the mailbox has two owners")
 	}
 	for i := 1; i <= 3; i++ {
@@ -123,12 +123,12 @@ func TestManyOwnersAndPosters(t *testing.T) {
 		wg.Go(func() {
 			// Whoever keeps posting may keep the queue from ever being seen empty, so
 			// the first turn is waited for: every worker is the owner once at least.
-			for !l.TryAcquire() {
+			for !l.TryLock() {
 				runtime.Gosched()
 			}
 			inline()
 			for i := 1; i < each; i++ {
-				if (i+w)%3 != 0 && l.TryAcquireSpin() {
+				if (i+w)%3 != 0 && l.TryLockSpin() {
 					inline()
 				} else {
 					system.Root.Send(pid, add(0))
@@ -156,10 +156,10 @@ func TestPanicEscalatesAndTheActorComesBack(t *testing.T) {
 	// The supervisor restarts it; the producer gives the same state again.
 	eventually(t, func() bool { return c.started.Load() == 2 })
 	system.Root.Send(pid, add(7))
-	eventually(t, func() bool { return l.UserMessageCount() == 0 && l.TryAcquire() })
+	eventually(t, func() bool { return l.UserMessageCount() == 0 && l.TryLock() })
 	defer l.Unlock()
-	if c.total != 1 || l.Recovered() != 1 {
-		t.Fatalf("after the restart: %d messages ran, %d panics counted", c.total, l.Recovered())
+	if c.total != 1 || l.Panics() != 1 {
+		t.Fatalf("after the restart: %d messages ran, %d panics counted", c.total, l.Panics())
 	}
 }
 
@@ -170,7 +170,7 @@ func TestPanicInAPostedMessage(t *testing.T) {
 		system.Root.Send(pid, fail{})
 		system.Root.Send(pid, add(i+1))
 	}
-	eventually(t, func() bool { return l.Recovered() == 5 && l.UserMessageCount() == 0 && l.TryAcquire() })
+	eventually(t, func() bool { return l.Panics() == 5 && l.UserMessageCount() == 0 && l.TryLock() })
 	defer l.Unlock()
 	if c.total != 5 {
 		t.Fatalf("%d of 5 messages ran between panics", c.total)
@@ -181,7 +181,7 @@ func TestInvokeDoesNotAllocate(t *testing.T) {
 	_, _, l := spawn(t, &counting{})
 	var message any = add(0)
 	if n := testing.AllocsPerRun(1000, func() {
-		if !l.TryAcquire() {
+		if !l.TryLock() {
 			runtime.Gosched()
 			return
 		}
@@ -208,7 +208,7 @@ func BenchmarkContended(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for i := uint32(1); pb.Next(); i = i*1664525 + 1013904223 {
 			at := i >> 28
-			if boxes[at].TryAcquireSpin() {
+			if boxes[at].TryLockSpin() {
 				boxes[at].Invoke(message)
 				boxes[at].Unlock()
 			} else {

@@ -19,22 +19,22 @@ func (r *Refusal) Error() string { return r.reason }
 // presents a node, so two clusters cannot grow together through a third node.
 type admission struct {
 	conf *Config
-	log  *reporter
+	log  *logAdapter
 
 	mu sync.Mutex
 	// own is the cluster's identity, "": this node has none yet. Then heard is that
 	// of the first member that has one: a node without a cluster cannot join two.
-	own, heard string
+	ownClusterID, learnedClusterID string
 	// refused counts nodes that were not let in.
 	refused atomic.Uint64
 	// last is the newest refusal; memberlist hands back only its text.
-	last atomic.Pointer[Refusal]
+	lastRefusal atomic.Pointer[Refusal]
 	// namesake is set when somebody else, or this node's past, has its name at
 	// another address.
-	namesake atomic.Bool
+	nameConflict atomic.Bool
 	// rival is that other node, as it was heard of last, nil: there is none.
-	rival atomic.Pointer[Member]
-	here  atomic.Pointer[Member] // this node as others see it
+	conflicting atomic.Pointer[Member]
+	self        atomic.Pointer[Member] // this node as others see it
 }
 
 // NotifyMerge implements serf.MergeDelegate.
@@ -42,7 +42,7 @@ func (a *admission) NotifyMerge(nodes []*serf.Member) error {
 	err := a.admit(nodes)
 	var refusal *Refusal
 	if errors.As(err, &refusal) {
-		a.last.Store(refusal)
+		a.lastRefusal.Store(refusal)
 		a.refused.Add(1)
 		a.log.warn("a node was refused", refusal.reason)
 	}
@@ -52,16 +52,16 @@ func (a *admission) NotifyMerge(nodes []*serf.Member) error {
 func (a *admission) admit(nodes []*serf.Member) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	heard := a.heard
+	learned := a.learnedClusterID
 	for _, node := range nodes {
 		m, err := parseMember(node)
 		if err != nil {
 			return &Refusal{err.Error()}
 		}
 		if m.Name == a.conf.Name {
-			if here := a.here.Load(); here != nil && (m.Addr != here.Addr || m.GossipPort != here.GossipPort) {
-				a.namesake.Store(true)
-				a.rival.Store(&m)
+			if self := a.self.Load(); self != nil && (m.Addr != self.Addr || m.GossipPort != self.GossipPort) {
+				a.nameConflict.Store(true)
+				a.conflicting.Store(&m)
 				if m.ID != a.conf.ID {
 					a.log.warn("another node has this node's name, or had it: a name is one node's",
 						fmt.Sprintf("%s is node %s at %s", m.Name, m.ID, m.GossipAddr()))
@@ -69,35 +69,35 @@ func (a *admission) admit(nodes []*serf.Member) error {
 			}
 			continue
 		}
-		if err := a.check(&m, heard); err != nil {
+		if err := a.check(&m, learned); err != nil {
 			return err
 		}
-		if heard == "" {
-			heard = m.ClusterID
+		if learned == "" {
+			learned = m.ClusterID
 		}
 	}
 	if len(nodes) == 1 {
 		// It is alive, as all are that serf asks about one by one. In longer lists there
 		// may be some of a cluster that has gone.
-		a.heard = heard
+		a.learnedClusterID = learned
 	}
 	return nil
 }
 
 // check says whether m belongs with this node, which has heard of a cluster.
-func (a *admission) check(m *Member, heard string) error {
-	mine := a.own
-	if mine == "" {
-		mine = heard
+func (a *admission) check(m *Member, learned string) error {
+	expected := a.ownClusterID
+	if expected == "" {
+		expected = learned
 	}
 	switch {
 	case m.Isolated:
 		return &Refusal{fmt.Sprintf("the node %s at %s was started to be alone (--isolated)", m.Name, m.GossipAddr())}
 	case a.conf.Isolated:
 		return &Refusal{fmt.Sprintf("this node was started to be alone (--isolated), and does not join %s at %s", m.Name, m.GossipAddr())}
-	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && mine != "" && m.ClusterID != mine:
+	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
 		return &Refusal{fmt.Sprintf("that node (%s at %s) belongs to cluster %s, this one to %s: two clusters never merge",
-			m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, mine))}
+			m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, expected))}
 	}
 	return nil
 }
@@ -110,27 +110,27 @@ func clusterName(name, id string) string {
 }
 
 // forget lets this node be in another cluster than the one that it has heard of.
-func (a *admission) forget() {
+func (a *admission) clearLearnedClusterID() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.heard = ""
+	a.learnedClusterID = ""
 }
 
 // become makes id the identity of this node's cluster.
-func (a *admission) become(id string) error {
+func (a *admission) setClusterID(id string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, other := range []string{a.own, a.heard} {
+	for _, other := range []string{a.ownClusterID, a.learnedClusterID} {
 		if other != "" && other != id {
 			return fmt.Errorf("this node is with members of the cluster with id %s already, and cannot be of the one with id %s", other, id)
 		}
 	}
-	a.own = id
+	a.ownClusterID = id
 	return nil
 }
 
 func (a *admission) clusterID() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.own
+	return a.ownClusterID
 }

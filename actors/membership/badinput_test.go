@@ -140,7 +140,7 @@ func TestBadInput(t *testing.T) {
 	}
 	until(t, a, "b", alive(b))
 	until(t, b, "a", alive(a))
-	if n, most := strings.Count(said.String(), "level=WARN"), 2+int(time.Since(begun)/warnEvery); n > most {
+	if n, most := strings.Count(said.String(), "level=WARN"), 2+int(time.Since(begun)/warnInterval); n > most {
 		t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), said)
 	}
 }

@@ -27,9 +27,9 @@ const (
 
 	// maxName bounds the names of nodes, clusters and zones: what a node says of
 	// itself must fit the 512 bytes that serf has for it.
-	maxName = 64
+	maxNameLength = 64
 	// hexID is the length of the identities of nodes and clusters.
-	hexID = 40
+	hexIDLength = 40
 )
 
 // Config is how a node takes part.
@@ -76,7 +76,7 @@ type Config struct {
 type Timing struct {
 	// Reap is how long a failed or left member is remembered, ReapEvery how often
 	// that is looked at.
-	Reap, ReapEvery time.Duration
+	Reap, ReapInterval time.Duration
 	// Rejoin is how often known members that are not alive are called.
 	Rejoin time.Duration
 	// Patience is how long a port that answers nothing sensible may be a node that
@@ -88,11 +88,11 @@ const (
 	// probeInterval, probeTimeout and the suspicion below make a dead member failed
 	// in about a second, while one that stood still for half a second is in time to
 	// deny it.
-	probeInterval     = 200 * time.Millisecond
-	probeTimeout      = 100 * time.Millisecond
-	suspicionMult     = 4
-	suspicionMaxTimes = 2
-	gossipInterval    = 100 * time.Millisecond
+	probeInterval    = 200 * time.Millisecond
+	probeTimeout     = 100 * time.Millisecond
+	suspicionMult    = 4
+	suspicionMaxMult = 2
+	gossipInterval   = 100 * time.Millisecond
 	// awarenessMax bounds how much slower a node judges that is itself in trouble.
 	awarenessMax = 4
 	// syncInterval is between exchanges of all that is known with one member.
@@ -110,14 +110,14 @@ const (
 func (t Timing) withDefaults() Timing {
 	return Timing{
 		Reap:             cmp.Or(t.Reap, 24*time.Hour),
-		ReapEvery:        cmp.Or(t.ReapEvery, 15*time.Second),
+		ReapInterval:     cmp.Or(t.ReapInterval, 15*time.Second),
 		Rejoin:           cmp.Or(t.Rejoin, 5*time.Second),
 		DiscoveryTimeout: cmp.Or(t.DiscoveryTimeout, 2*time.Second),
 	}
 }
 
 // complete checks the configuration and fills in what was left out.
-func (c Config) complete() (Config, error) {
+func (c Config) withDefaults() (Config, error) {
 	c.Timing = c.Timing.withDefaults()
 	c.Bind = cmp.Or(c.Bind, "127.0.0.1")
 	c.BasePort = cmp.Or(c.BasePort, DiscoveryPort)
@@ -129,16 +129,16 @@ func (c Config) complete() (Config, error) {
 		return c, fmt.Errorf("the address to listen on: %w", err)
 	}
 	switch {
-	case !IsName(c.Name):
-		return c, fmt.Errorf("the node's name %q: %w", c.Name, ErrName)
-	case !IsName(c.Cluster):
-		return c, fmt.Errorf("the cluster's name %q: %w", c.Cluster, ErrName)
-	case c.Zone != "" && !IsName(c.Zone):
-		return c, fmt.Errorf("the zone %q: %w", c.Zone, ErrName)
+	case !IsValidName(c.Name):
+		return c, fmt.Errorf("the node's name %q: %w", c.Name, ErrInvalidName)
+	case !IsValidName(c.Cluster):
+		return c, fmt.Errorf("the cluster's name %q: %w", c.Cluster, ErrInvalidName)
+	case c.Zone != "" && !IsValidName(c.Zone):
+		return c, fmt.Errorf("the zone %q: %w", c.Zone, ErrInvalidName)
 	case !isHexID(c.ID):
-		return c, fmt.Errorf("the node's identity %q: want %d hexadecimal digits", c.ID, hexID)
+		return c, fmt.Errorf("the node's identity %q: want %d hexadecimal digits", c.ID, hexIDLength)
 	case c.ClusterID != "" && !isHexID(c.ClusterID):
-		return c, fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", c.ClusterID, hexID)
+		return c, fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", c.ClusterID, hexIDLength)
 	case c.Port < 0 || c.Port > 65535 || c.BasePort < 1 || c.BasePort+PortSpan > 65536:
 		return c, fmt.Errorf("%d is no port", c.Port)
 	}
@@ -146,11 +146,11 @@ func (c Config) complete() (Config, error) {
 }
 
 // ErrName says what IsName wants.
-var ErrName = errors.New("give 1 to 64 letters, digits, '-', '.' or '_'")
+var ErrInvalidName = errors.New("give 1 to 64 letters, digits, '-', '.' or '_'")
 
 // IsName tells whether a node, a cluster or a zone can be named so.
-func IsName(s string) bool {
-	if s == "" || len(s) > maxName {
+func IsValidName(s string) bool {
+	if s == "" || len(s) > maxNameLength {
 		return false
 	}
 	for _, r := range s {
@@ -164,7 +164,7 @@ func IsName(s string) bool {
 }
 
 func isHexID(s string) bool {
-	return len(s) == hexID && strings.Trim(s, "0123456789abcdef") == ""
+	return len(s) == hexIDLength && strings.Trim(s, "0123456789abcdef") == ""
 }
 
 // resolveOne returns host as an address.
@@ -190,7 +190,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	conf.LogOutput = nil
 	conf.BroadcastTimeout = broadcastTimeout
 	conf.LeavePropagateDelay = leavePropagation
-	conf.ReapInterval = c.Timing.ReapEvery
+	conf.ReapInterval = c.Timing.ReapInterval
 	conf.ReconnectTimeout = c.Timing.Reap
 	conf.TombstoneTimeout = c.Timing.Reap
 	// This package calls absent members itself (join.go), as it knows more addresses. serf would settle a
@@ -207,7 +207,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.AdvertisePort = port
 	m.SecretKey = c.Secret.Key(auth.GossipEncryption)
 	m.ProbeInterval, m.ProbeTimeout = probeInterval, probeTimeout
-	m.SuspicionMult, m.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxTimes
+	m.SuspicionMult, m.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
 	m.AwarenessMaxMultiplier = awarenessMax
 	m.GossipInterval = gossipInterval
 	m.PushPullInterval = syncInterval

@@ -15,9 +15,9 @@ import (
 
 const (
 	// discoverEvery is between two rounds of looking around on this machine.
-	discoverEvery = 200 * time.Millisecond
+	discoverInterval = 200 * time.Millisecond
 	// strangerFor is how long a port that does not count is not asked again.
-	strangerFor = 10 * time.Second
+	ignorePortFor = 10 * time.Second
 )
 
 // Discover finds the other nodes on this machine, on the discovery ports of loopback,
@@ -29,37 +29,37 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 	if m.conf.Isolated {
 		return nil, true, nil
 	}
-	look := &lookout{m: m, ports: map[int]*sighting{}}
-	ticker := time.NewTicker(discoverEvery)
+	scanner := &portScanner{m: m, ports: map[int]*portState{}}
+	ticker := time.NewTicker(discoverInterval)
 	defer ticker.Stop()
-	said := ""
+	logged := ""
 	for {
-		undecided := look.round()
-		if addrs = m.withCluster(); len(addrs) > 0 || m.admission.clusterID() != "" {
+		undecided := scanner.scan()
+		if addrs = m.bootstrappedAddrs(); len(addrs) > 0 || m.admission.clusterID() != "" {
 			return addrs, false, nil
 		}
 		waitFor := undecided
-		if lower := m.lower(); lower != "" {
+		if lower := m.precedingNode(); lower != "" {
 			waitFor = lower
 		}
 		if waitFor == "" && m.conf.Witness {
 			waitFor = "a node that keeps keys"
 		}
 		if waitFor == "" {
-			if look.tryClaimBootstrap() {
+			if scanner.tryClaimBootstrap() {
 				return nil, true, nil
 			}
 			waitFor = "a port that was just taken"
 		}
-		if said != waitFor {
-			said = waitFor
-			m.reporter.logger.Info("waiting for another node on this machine to found the cluster", "node", waitFor)
+		if logged != waitFor {
+			logged = waitFor
+			m.logs.logger.Info("waiting for another node on this machine to found the cluster", "node", waitFor)
 		}
 		select {
 		case <-ctx.Done():
 			return nil, false, fmt.Errorf("waiting for %s: %w", waitFor, ctx.Err())
 		case <-m.ctx.Done():
-			return nil, false, errDown
+			return nil, false, errShutDown
 		case <-ticker.C:
 		}
 	}
@@ -67,8 +67,8 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 
 // withCluster returns where the living members are that know their cluster; of
 // another one than this node's they cannot be.
-func (m *Membership) withCluster() (addrs []string) {
-	for _, member := range m.others() {
+func (m *Membership) bootstrappedAddrs() (addrs []string) {
+	for _, member := range m.alivePeers() {
 		if member.ClusterID != "" {
 			addrs = append(addrs, member.GossipAddr())
 		}
@@ -77,8 +77,8 @@ func (m *Membership) withCluster() (addrs []string) {
 }
 
 // lower names a living member that comes before this node in founding a cluster.
-func (m *Membership) lower() string {
-	for _, member := range m.others() {
+func (m *Membership) precedingNode() string {
+	for _, member := range m.alivePeers() {
 		if member.localPort() < m.localPort() && !member.Witness {
 			return member.Name + " at " + member.GossipAddr()
 		}
@@ -88,7 +88,7 @@ func (m *Membership) lower() string {
 
 func (m *Membership) localPort() int { return cmp.Or(m.conf.discoveryPort, m.port) }
 
-func (m *Membership) others() (alive []Member) {
+func (m *Membership) alivePeers() (alive []Member) {
 	for _, member := range m.Members() {
 		if member.Status == Alive && member.Name != m.conf.Name {
 			alive = append(alive, member)
@@ -98,15 +98,15 @@ func (m *Membership) others() (alive []Member) {
 }
 
 // lookout is one Discover's view of the gossip ports on this machine.
-type lookout struct {
+type portScanner struct {
 	m     *Membership
-	ports map[int]*sighting
+	ports map[int]*portState
 }
 
 // sighting is what was last seen at a port.
-type sighting struct {
-	since    time.Time // when it first gave no sensible answer
-	stranger time.Time // when it was found not to count; zero: it may
+type portState struct {
+	failingSince time.Time // when it first gave no sensible answer
+	ignoredAt    time.Time // when it was found not to count; zero: it may
 }
 
 // loopback returns the address at which this node looks for other nodes on this machine.
@@ -119,13 +119,13 @@ func (c *Config) loopback() string {
 
 // round asks at every port that is not known, in their order, and returns one that
 // may yet turn out to be a node.
-func (l *lookout) round() (undecided string) {
+func (l *portScanner) scan() (undecided string) {
 	for port := l.m.conf.BasePort; port < l.m.conf.BasePort+PortSpan; port++ {
-		if l.m.ctx.Err() != nil || l.known(port) {
+		if l.m.ctx.Err() != nil || l.isKnownPort(port) {
 			continue
 		}
 		addr := net.JoinHostPort(l.m.conf.loopback(), strconv.Itoa(port))
-		if l.open(port, addr) && undecided == "" {
+		if l.probe(port, addr) && undecided == "" {
 			undecided = "whoever is at " + addr
 		}
 	}
@@ -134,11 +134,11 @@ func (l *lookout) round() (undecided string) {
 
 // known tells whether a port is this node's or a living member's on this machine,
 // for gossip or anything else.
-func (l *lookout) known(port int) bool {
+func (l *portScanner) isKnownPort(port int) bool {
 	self := l.m.Self()
-	for _, m := range append(l.m.others(), self) {
-		here := m.Addr == self.Addr || net.ParseIP(m.Addr).IsLoopback()
-		if here && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.PeerPort, m.ClientPort}, port) {
+	for _, m := range append(l.m.alivePeers(), self) {
+		local := m.Addr == self.Addr || net.ParseIP(m.Addr).IsLoopback()
+		if local && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.PeerPort, m.ClientPort}, port) {
 			return true
 		}
 	}
@@ -147,34 +147,34 @@ func (l *lookout) known(port int) bool {
 
 // open asks at a port and tells whether what is there may be a node that has not
 // answered yet.
-func (l *lookout) open(port int, addr string) bool {
+func (l *portScanner) probe(port int, addr string) bool {
 	s := l.ports[port]
 	now := time.Now()
-	if s != nil && !s.stranger.IsZero() && now.Sub(s.stranger) < strangerFor {
+	if s != nil && !s.ignoredAt.IsZero() && now.Sub(s.ignoredAt) < ignorePortFor {
 		return false
 	}
-	err := l.m.callOne(addr)
+	err := l.m.joinOne(addr)
 	var refusal *Refusal
 	switch {
 	case err == nil, errors.Is(err, ErrNoNode), errors.Is(err, ErrSelf):
 		delete(l.ports, port)
 		return false
 	case s == nil:
-		s = &sighting{since: now}
+		s = &portState{failingSince: now}
 		l.ports[port] = s
 	}
 	definite := errors.As(err, &refusal) || errors.Is(err, auth.ErrMismatch)
-	if !definite && time.Since(s.since) < l.m.conf.Timing.DiscoveryTimeout {
+	if !definite && time.Since(s.failingSince) < l.m.conf.Timing.DiscoveryTimeout {
 		return true
 	}
 	switch {
-	case !s.stranger.IsZero(): // It has been logged.
+	case !s.ignoredAt.IsZero(): // It has been logged.
 	case errors.Is(err, auth.ErrMismatch):
-		l.m.reporter.logger.Warn("not joining a node on this machine", "address", addr, "reason", err)
+		l.m.logs.logger.Warn("not joining a node on this machine", "address", addr, "reason", err)
 	default:
-		l.m.reporter.logger.Info("a program on this machine has a gossip port and is no node of this cluster", "address", addr, "reason", err)
+		l.m.logs.logger.Info("a program on this machine has a gossip port and is no node of this cluster", "address", addr, "reason", err)
 	}
-	s.stranger = time.Now()
+	s.ignoredAt = time.Now()
 	return false
 }
 
@@ -182,17 +182,17 @@ func (l *lookout) open(port int, addr string) bool {
 // It holds every lower port that is free until there is a cluster: so whoever
 // starts meanwhile comes after this node. A port that it can neither hold nor
 // knows to be a stranger's was taken this moment, by somebody who comes first.
-func (l *lookout) tryClaimBootstrap() bool {
+func (l *portScanner) tryClaimBootstrap() bool {
 	m := l.m
-	var held []net.Listener
+	var reserved []net.Listener
 	for port := m.conf.BasePort; port < min(m.localPort(), m.conf.BasePort+PortSpan); port++ {
 		listener, err := net.Listen("tcp", net.JoinHostPort(m.conf.Bind, strconv.Itoa(port)))
 		if err == nil {
-			held = append(held, listener)
+			reserved = append(reserved, listener)
 			continue
 		}
-		if s := l.ports[port]; (s == nil || s.stranger.IsZero()) && !l.known(port) {
-			closeAll(held)
+		if s := l.ports[port]; (s == nil || s.ignoredAt.IsZero()) && !l.isKnownPort(port) {
+			closeAll(reserved)
 			return false
 		}
 	}
@@ -200,17 +200,17 @@ func (l *lookout) tryClaimBootstrap() bool {
 	defer m.mu.Unlock()
 	// Who had a lower port before it could be held, or a cluster, has joined by now,
 	// or was found by the round before.
-	if m.down || m.lower() != "" || len(m.withCluster()) > 0 {
-		closeAll(held)
+	if m.shutDown || m.precedingNode() != "" || len(m.bootstrappedAddrs()) > 0 {
+		closeAll(reserved)
 		return false
 	}
-	m.release()
-	m.held = held
+	m.releasePorts()
+	m.reservedPorts = reserved
 	return true
 }
 
-func closeAll(held []net.Listener) {
-	for _, listener := range held {
+func closeAll(listeners []net.Listener) {
+	for _, listener := range listeners {
 		_ = listener.Close()
 	}
 }

@@ -70,7 +70,7 @@ func TestStartedAtOnce(t *testing.T) {
 		t.Errorf("%d founders", founders)
 	}
 	for _, d := range results {
-		eventually(t, "all know all", func() bool { return len(d.m.others()) == nodes-1 })
+		eventually(t, "all know all", func() bool { return len(d.m.alivePeers()) == nodes-1 })
 	}
 }
 
@@ -98,7 +98,7 @@ func TestDiscoveryPorts(t *testing.T) {
 		t.Fatalf("a host without a port is tried at %v, want %s", all, want)
 	}
 	// The default port is left out, because a real node may be running there.
-	if addr, err := nodes[2].callAny([]string{all[0], all[2]}); addr != all[2] || err != nil {
+	if addr, err := nodes[2].joinAny([]string{all[0], all[2]}); addr != all[2] || err != nil {
 		t.Errorf("joined %s: %v", addr, err)
 	}
 }

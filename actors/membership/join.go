@@ -19,13 +19,13 @@ const (
 	// maxDials bounds the addresses that are called at a time.
 	maxDials = 16
 	// joinPause is between two rounds of JoinLoop, doubled each time up to maxJoinPause.
-	joinPause, maxJoinPause = 200 * time.Millisecond, 5 * time.Second
+	joinBackoff, maxJoinBackoff = 200 * time.Millisecond, 5 * time.Second
 	// maxRejoin bounds how many absent members are called in a round.
 	maxRejoin = 8
 	// presentEvery is between two attempts to have this node's address taken while
 	// others still believe in its last one; presentFor is how long after a sign of
 	// that it goes on.
-	presentEvery, presentFor = 500 * time.Millisecond, 5 * time.Second
+	announceInterval, announceDuration = 500 * time.Millisecond, 5 * time.Second
 )
 
 var (
@@ -42,7 +42,7 @@ func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 	targets, err := resolve(ctx, addrs)
 	cancel()
-	joined, joinErr := m.call(targets)
+	joined, joinErr := m.joinAll(targets)
 	if len(joined) == 0 {
 		return errors.Join(err, joinErr)
 	}
@@ -56,39 +56,39 @@ func (m *Membership) Join(addrs []string) error {
 
 // JoinLoop joins again and again until one answers.
 func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
-	pause, said := joinPause, ""
+	backoff, logged := joinBackoff, ""
 	for {
 		err := m.Join(addrs)
 		if err == nil {
 			return nil
 		}
-		if text := err.Error(); text != said {
-			said = text
-			m.reporter.warn("no node to join yet", text)
+		if text := err.Error(); text != logged {
+			logged = text
+			m.logs.warn("no node to join yet", text)
 		}
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		case <-m.ctx.Done():
-			return errDown
-		case <-time.After(pause):
+			return errShutDown
+		case <-time.After(backoff):
 		}
-		pause = min(2*pause, maxJoinPause)
+		backoff = min(2*backoff, maxJoinBackoff)
 	}
 }
 
 // SetKnown gives where members are to be found, host:port, as the catalog has it:
 // those that are not alive are called from time to time. serf forgets a member that
 // has been away for a day.
-func (m *Membership) SetKnown(known func() []string) { m.known.Store(&known) }
+func (m *Membership) SetKnownAddrs(known func() []string) { m.knownAddrs.Store(&known) }
 
 // keep calls absent members, and presents this node anew while others believe it
 // at another address.
-func (m *Membership) keep() {
+func (m *Membership) maintain() {
 	rejoin := time.NewTicker(m.conf.Timing.Rejoin)
 	defer rejoin.Stop()
-	present := time.NewTicker(presentEvery)
-	defer present.Stop()
+	announce := time.NewTicker(announceInterval)
+	defer announce.Stop()
 	first := 0 // of the absent, where the next round begins
 	var until time.Time
 	for {
@@ -97,14 +97,14 @@ func (m *Membership) keep() {
 			return
 		case <-rejoin.C:
 			first = m.rejoin(first)
-		case now := <-present.C:
-			if m.admission.namesake.Swap(false) {
-				until = now.Add(presentFor)
+		case now := <-announce.C:
+			if m.admission.nameConflict.Swap(false) {
+				until = now.Add(announceDuration)
 			}
 			if now.Before(until) {
 				m.mu.Lock()
-				if !m.down {
-					m.present()
+				if !m.shutDown {
+					m.announce()
 				}
 				m.mu.Unlock()
 			}
@@ -113,7 +113,7 @@ func (m *Membership) keep() {
 }
 
 func (m *Membership) rejoin(first int) (next int) {
-	absent := m.absent()
+	absent := m.missingAddrs()
 	if len(absent) == 0 {
 		return 0
 	}
@@ -122,14 +122,14 @@ func (m *Membership) rejoin(first int) (next int) {
 	if len(absent) > maxRejoin {
 		absent = absent[:maxRejoin]
 	}
-	if _, err := m.call(absent); err != nil {
-		m.reporter.logger.Debug("absent members", "error", err)
+	if _, err := m.joinAll(absent); err != nil {
+		m.logs.logger.Debug("absent members", "error", err)
 	}
 	return first + len(absent)
 }
 
 // absent returns where members should be that are not alive.
-func (m *Membership) absent() []string {
+func (m *Membership) missingAddrs() []string {
 	alive := map[string]bool{}
 	var failed []string
 	for _, member := range m.Members() {
@@ -140,12 +140,12 @@ func (m *Membership) absent() []string {
 			failed = append(failed, member.GossipAddr())
 		}
 	}
-	if known := m.known.Load(); known != nil {
+	if known := m.knownAddrs.Load(); known != nil {
 		ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 		more, err := resolve(ctx, (*known)())
 		cancel()
 		if err != nil {
-			m.reporter.logger.Debug("known members", "error", err)
+			m.logs.logger.Debug("known members", "error", err)
 		}
 		failed = append(failed, more...)
 	}
@@ -155,15 +155,15 @@ func (m *Membership) absent() []string {
 }
 
 // call joins the nodes at these addresses and returns those that took this one in.
-func (m *Membership) call(addrs []string) (joined []string, err error) {
+func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
 	answered, results := make([]string, len(addrs)), make([]error, len(addrs))
-	places := make(chan struct{}, maxDials)
+	semaphore := make(chan struct{}, maxDials)
 	var calls sync.WaitGroup
 	for i, addr := range addrs {
-		places <- struct{}{}
+		semaphore <- struct{}{}
 		calls.Go(func() {
-			answered[i], results[i] = m.callAny(m.candidates(addr))
-			<-places
+			answered[i], results[i] = m.joinAny(m.candidates(addr))
+			<-semaphore
 		})
 	}
 	calls.Wait()
@@ -194,9 +194,9 @@ func (m *Membership) candidates(addr string) []string {
 
 // callAny calls the addresses in order until a node accepts or refuses this one. It returns that address and the
 // result, or else the first failure.
-func (m *Membership) callAny(addrs []string) (addr string, err error) {
+func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	for _, next := range addrs {
-		result := m.callOne(next)
+		result := m.joinOne(next)
 		if _, refused := errors.AsType[*Refusal](result); result == nil || refused || errors.Is(result, auth.ErrMismatch) {
 			return next, result
 		}
@@ -208,9 +208,9 @@ func (m *Membership) callAny(addrs []string) (addr string, err error) {
 }
 
 // callOne exchanges lists with the node at ip:port.
-func (m *Membership) callOne(addr string) error {
+func (m *Membership) joinOne(addr string) error {
 	if m.ctx.Err() != nil {
-		return errDown
+		return errShutDown
 	}
 	if m.isSelf(addr) {
 		return ErrSelf
@@ -220,7 +220,7 @@ func (m *Membership) callOne(addr string) error {
 		return nil
 	}
 	text := err.Error() // memberlist keeps no more of the errors below
-	if last := m.admission.last.Load(); last != nil && strings.Contains(text, last.reason) {
+	if last := m.admission.lastRefusal.Load(); last != nil && strings.Contains(text, last.reason) {
 		return last
 	}
 	if strings.Contains(text, syscall.ECONNREFUSED.Error()) {
@@ -235,8 +235,8 @@ func (m *Membership) callOne(addr string) error {
 
 // isSelf tells whether addr, ip:port, is this node.
 func (m *Membership) isSelf(addr string) bool {
-	here := m.admission.here.Load()
-	if addr == here.GossipAddr() {
+	self := m.admission.self.Load()
+	if addr == self.GossipAddr() {
 		return true
 	}
 	host, port, err := net.SplitHostPort(addr)

@@ -13,23 +13,23 @@ import (
 // reporter is where serf and memberlist log to. What they say goes to debug, but
 // for input that they could not use: that is counted, and an operator hears of it,
 // as of refused nodes, once a second at most, whatever and however much comes in.
-type reporter struct {
+type logAdapter struct {
 	logger *slog.Logger
 	now    func() time.Time
 	// bad counts packets and streams that could not be used.
-	bad atomic.Uint64
+	badInputs atomic.Uint64
 
-	mu         sync.Mutex
-	last       time.Time // of the last warning
-	suppressed int       // since
+	mu          sync.Mutex
+	lastWarning time.Time // of the last warning
+	suppressed  int       // since
 }
 
 // warnEvery is the least time between two warnings.
-const warnEvery = time.Second
+const warnInterval = time.Second
 
 // badInput are the phrases of memberlist and serf for input they could not use.
 // Most of them name the sender, "from=", too; the text in front may quote input.
-var badInput = []string{
+var badInputPhrases = []string{
 	"Decrypt packet failed", "missing message type byte", "not supported", "ailed to decode", "ailed to receive",
 	"Failed to read remote state", "Received invalid msgType", "invalid checksum", "unexpected double",
 	"unacceptable label", "cannot decode label", "label header cannot be empty", "UDP packet too short", "truncated messages",
@@ -39,14 +39,14 @@ var badInput = []string{
 }
 
 // Write implements io.Writer for the libraries' loggers; each call is a line.
-func (r *reporter) Write(line []byte) (int, error) {
+func (r *logAdapter) Write(line []byte) (int, error) {
 	n := len(line)
 	level, rest := cutLevel(line)
 	if level == "ERR" || level == "ERROR" || level == "WARN" {
 		text := string(bytes.TrimSpace(rest))
-		for _, phrase := range badInput {
+		for _, phrase := range badInputPhrases {
 			if strings.Contains(text, phrase) {
-				r.bad.Add(1)
+				r.badInputs.Add(1)
 				r.warn("bad input on the gossip port", text)
 				return n, nil
 			}
@@ -71,16 +71,16 @@ func cutLevel(line []byte) (level string, rest []byte) {
 }
 
 // warn logs unless it did a moment ago.
-func (r *reporter) warn(what, detail string) {
+func (r *logAdapter) warn(what, detail string) {
 	r.mu.Lock()
 	now := r.now()
-	if !r.last.IsZero() && now.Sub(r.last) < warnEvery {
+	if !r.lastWarning.IsZero() && now.Sub(r.lastWarning) < warnInterval {
 		r.suppressed++
 		r.mu.Unlock()
 		return
 	}
 	suppressed := r.suppressed
-	r.last, r.suppressed = now, 0
+	r.lastWarning, r.suppressed = now, 0
 	r.mu.Unlock()
 	const longest = 400 // a detail may quote what came in
 	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "more_since_last", suppressed)

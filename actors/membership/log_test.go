@@ -13,7 +13,7 @@ import (
 func TestReporter(t *testing.T) {
 	said := &logs{}
 	at := time.Unix(1000, 0)
-	r := &reporter{logger: said.logger(), now: func() time.Time { return at }}
+	r := &logAdapter{logger: said.logger(), now: func() time.Time { return at }}
 	lines := func() int { return strings.Count(said.String(), "\n") }
 	write := func(line string) {
 		if n, err := r.Write([]byte(line + "\n")); n != len(line)+1 || err != nil {
@@ -25,16 +25,16 @@ func TestReporter(t *testing.T) {
 	write("[ERR] memberlist: Push/Pull with a failed: EOF")
 	write("no level")
 	write("[no end")
-	if lines() != 0 || r.bad.Load() != 0 {
+	if lines() != 0 || r.badInputs.Load() != 0 {
 		t.Errorf("logged for an operator: %s", said)
 	}
 	for range 1000 {
 		write("[ERR] memberlist: msg type (77) not supported from=1.2.3.4:5")
 	}
-	if lines() != 1 || r.bad.Load() != 1000 {
-		t.Errorf("%d lines, %d counted", lines(), r.bad.Load())
+	if lines() != 1 || r.badInputs.Load() != 1000 {
+		t.Errorf("%d lines, %d counted", lines(), r.badInputs.Load())
 	}
-	at = at.Add(warnEvery)
+	at = at.Add(warnInterval)
 	write("[ERR] memberlist: Decrypt packet failed: " + strings.Repeat("x", 5000))
 	if lines() != 2 || !strings.Contains(said.String(), "more_since_last=999") || len(said.String()) > 2000 {
 		t.Errorf("%s", said)
@@ -72,7 +72,7 @@ func TestParseMember(t *testing.T) {
 	if _, err := parseMember(&s); err == nil {
 		t.Error("a name with a slash")
 	}
-	c.Cluster, c.Zone, c.Incarnation, c.Isolated = strings.Repeat("c", maxName), strings.Repeat("z", maxName), 1<<64-1, true
+	c.Cluster, c.Zone, c.Incarnation, c.Isolated = strings.Repeat("c", maxNameLength), strings.Repeat("z", maxNameLength), 1<<64-1, true
 	c.ClientPort, c.ActorPort = 65535, 65535
 	size := 0
 	for k, v := range c.tags(id("b"), Recovery{1<<31 - 1, id("e")}) {
@@ -93,7 +93,7 @@ func TestResolve(t *testing.T) {
 
 func TestConfig(t *testing.T) {
 	good := Config{Name: "a", Cluster: "blue", ID: id("a")}
-	if _, err := good.complete(); err != nil {
+	if _, err := good.withDefaults(); err != nil {
 		t.Fatal(err)
 	}
 	for what, spoil := range map[string]func(*Config){
@@ -104,7 +104,7 @@ func TestConfig(t *testing.T) {
 	} {
 		c := good
 		spoil(&c)
-		if _, err := c.complete(); err == nil {
+		if _, err := c.withDefaults(); err == nil {
 			t.Errorf("a bad %s is taken", what)
 		}
 	}

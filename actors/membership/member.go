@@ -46,12 +46,12 @@ type Member struct {
 // Recovery describes the new cluster with which the rest of a cluster goes on that has lost most of its nodes. Gossip
 // goes on among the nodes of both, so that those that come back learn of it. The zero value: there was no recovery.
 type Recovery struct {
-	Times int
+	Count int
 	ID    string
 }
 
 // ClusterNow returns the identity that the member's cluster has now, "": it has none.
-func (m *Member) ClusterNow() string { return cmp.Or(m.Recovery.ID, m.ClusterID) }
+func (m *Member) CurrentClusterID() string { return cmp.Or(m.Recovery.ID, m.ClusterID) }
 
 // GossipAddr is where the member can be joined.
 func (m *Member) GossipAddr() string { return net.JoinHostPort(m.Addr, strconv.Itoa(m.GossipPort)) }
@@ -87,8 +87,8 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 	if c.discoveryPort != 0 {
 		tags[tagDiscoveryPort] = strconv.Itoa(c.discoveryPort)
 	}
-	if r.Times > 0 {
-		tags[tagRecovery] = fmt.Sprintf("%d,%s", r.Times, r.ID)
+	if r.Count > 0 {
+		tags[tagRecovery] = fmt.Sprintf("%d,%s", r.Count, r.ID)
 	}
 	return tags
 }
@@ -99,12 +99,12 @@ func parseMember(s *serf.Member) (Member, error) {
 	m := Member{Name: s.Name, Addr: s.Addr.String(), GossipPort: int(s.Port), ID: t[tagID], Zone: t[tagZone],
 		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "", Witness: t[tagWitness] != ""}
 	bad := func(what string) (Member, error) {
-		return Member{}, fmt.Errorf("the node %.*q at %s is no Troupe node of this version: %s", maxName, m.Name, m.GossipAddr(), what)
+		return Member{}, fmt.Errorf("the node %.*q at %s is no Troupe node of this version: %s", maxNameLength, m.Name, m.GossipAddr(), what)
 	}
 	switch {
 	case t[tagVersion] != wireVersion:
 		return bad("its version")
-	case !IsName(m.Name) || !IsName(m.Cluster) || m.Zone != "" && !IsName(m.Zone):
+	case !IsValidName(m.Name) || !IsValidName(m.Cluster) || m.Zone != "" && !IsValidName(m.Zone):
 		return bad("its names")
 	case !isHexID(m.ID) || m.ClusterID != "" && !isHexID(m.ClusterID):
 		return bad("its identities")

@@ -18,7 +18,7 @@ import (
 const (
 	// lookEvery is how often the list is compared with the one last handed out
 	// unasked: serf tells no event of a member that takes its leave back.
-	lookEvery = time.Second
+	pollInterval = time.Second
 	// eventBuffer is of serf's events, which only wake the one who compares.
 	eventBuffer = 256
 )
@@ -29,19 +29,19 @@ type Membership struct {
 	port      int
 	serf      *serf.Serf
 	admission *admission
-	reporter  *reporter
+	logs      *logAdapter
 
-	ctx      context.Context
-	cancel   context.CancelFunc
-	changed  chan struct{} // of one: something may have
-	notified chan struct{} // closed: OnChange is not called any more
-	known    atomic.Pointer[func() []string]
-	recovery atomic.Pointer[Recovery] // nil: none
+	ctx          context.Context
+	cancel       context.CancelFunc
+	changed      chan struct{} // of one: something may have
+	notifierDone chan struct{} // closed: OnChange is not called any more
+	knownAddrs   atomic.Pointer[func() []string]
+	recovery     atomic.Pointer[Recovery] // nil: none
 
 	// mu is held by SetClusterID, Leave and Shutdown.
-	mu   sync.Mutex
-	down bool
-	held []net.Listener // lower ports, while this node founds a cluster
+	mu            sync.Mutex
+	shutDown      bool
+	reservedPorts []net.Listener // lower ports, while this node founds a cluster
 }
 
 // Stats counts what was refused.
@@ -54,14 +54,14 @@ type Stats struct {
 
 // Start begins to listen. The node is alone until Join or Discover finds others.
 func Start(c Config) (*Membership, error) {
-	conf, err := c.complete()
+	conf, err := c.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	if ip := net.ParseIP(conf.Bind); ip.IsUnspecified() && ip.To4() == nil && conf.Advertise == "" {
 		return nil, errors.New("a node that listens on all addresses has to advertise one")
 	}
-	r := &reporter{logger: conf.Logger.With("part", "membership"), now: time.Now}
+	r := &logAdapter{logger: conf.Logger.With("part", "membership"), now: time.Now}
 	logger := log.New(r, "", 0)
 	transport, port, err := conf.listen(logger, r)
 	if err != nil {
@@ -71,9 +71,9 @@ func Start(c Config) (*Membership, error) {
 		conf.discoveryPort = transport.listenForDiscovery(&conf)
 	}
 	m := &Membership{
-		conf: conf, port: port, reporter: r,
-		admission: &admission{conf: &conf, log: r, own: conf.ClusterID},
-		changed:   make(chan struct{}, 1), notified: make(chan struct{}),
+		conf: conf, port: port, logs: r,
+		admission: &admission{conf: &conf, log: r, ownClusterID: conf.ClusterID},
+		changed:   make(chan struct{}, 1), notifierDone: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	sc, err := conf.serfConfig(port, transport, logger)
@@ -90,22 +90,22 @@ func Start(c Config) (*Membership, error) {
 		return nil, fmt.Errorf("start serf: %w", err)
 	}
 	local := m.serf.LocalMember()
-	here, err := parseMember(&local)
+	self, err := parseMember(&local)
 	if err != nil {
 		_ = m.serf.Shutdown()
 		return nil, err
 	}
-	m.admission.here.Store(&here)
-	go m.drain(events)
-	go m.notify()
-	go m.keep()
+	m.admission.self.Store(&self)
+	go m.drainEvents(events)
+	go m.notifyLoop()
+	go m.maintain()
 	return m, nil
 }
 
 // Self returns this node's description, as others get it.
 func (m *Membership) Self() Member {
-	self := *m.admission.here.Load()
-	self.ClusterID, self.Recovery = m.admission.clusterID(), m.recovered()
+	self := *m.admission.self.Load()
+	self.ClusterID, self.Recovery = m.admission.clusterID(), m.currentRecovery()
 	return self
 }
 
@@ -114,30 +114,30 @@ func (m *Membership) Members() []Member { return parseMembers(m.serf.Members()) 
 
 // Namesake returns the last node with this node's name at another address, nil if there is none. It may be this
 // node's last process.
-func (m *Membership) Namesake() *Member { return m.admission.rival.Load() }
+func (m *Membership) ConflictingNode() *Member { return m.admission.conflicting.Load() }
 
 // Stats returns what was refused so far.
 func (m *Membership) Stats() Stats {
-	return Stats{BadInput: m.reporter.bad.Load(), Refused: m.admission.refused.Load()}
+	return Stats{BadInput: m.logs.badInputs.Load(), Refused: m.admission.refused.Load()}
 }
 
 // SetClusterID tells the others the identity of this node's cluster, and ends a founding that Discover began. It
 // fails if there are members of another cluster.
 func (m *Membership) SetClusterID(id string) error {
 	if !isHexID(id) {
-		return fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", id, hexID)
+		return fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", id, hexIDLength)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.down {
-		return errDown
+	if m.shutDown {
+		return errShutDown
 	}
-	m.Forget()
-	if err := m.admission.become(id); err != nil {
+	m.ResetClusterID()
+	if err := m.admission.setClusterID(id); err != nil {
 		return err
 	}
-	m.present()
-	m.release()
+	m.announce()
+	m.releasePorts()
 	m.wake()
 	return nil
 }
@@ -146,13 +146,13 @@ func (m *Membership) SetClusterID(id string) error {
 func (m *Membership) SetRecovery(r Recovery) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.down {
+	if !m.shutDown {
 		m.recovery.Store(&r)
-		m.present()
+		m.announce()
 	}
 }
 
-func (m *Membership) recovered() (r Recovery) {
+func (m *Membership) currentRecovery() (r Recovery) {
 	if known := m.recovery.Load(); known != nil {
 		r = *known
 	}
@@ -161,36 +161,36 @@ func (m *Membership) recovered() (r Recovery) {
 
 // Forget lets this node join another cluster than the one whose identity it has learned, if that has no members
 // any more.
-func (m *Membership) Forget() {
-	if len(m.withCluster()) == 0 {
-		m.admission.forget()
+func (m *Membership) ResetClusterID() {
+	if len(m.bootstrappedAddrs()) == 0 {
+		m.admission.clearLearnedClusterID()
 	}
 }
 
-var errDown = errors.New("the membership was shut down")
+var errShutDown = errors.New("the membership was shut down")
 
 // present sends this node's description to the others again. The caller holds m.mu.
-func (m *Membership) present() {
+func (m *Membership) announce() {
 	// It fails if no node took it in time. Then they get it with the next exchange.
-	if err := m.serf.SetTags(m.conf.tags(m.admission.clusterID(), m.recovered())); err != nil {
-		m.reporter.logger.Debug("presenting this node", "error", err)
+	if err := m.serf.SetTags(m.conf.tags(m.admission.clusterID(), m.currentRecovery())); err != nil {
+		m.logs.logger.Debug("presenting this node", "error", err)
 	}
 }
 
 // release gives back the ports held while a cluster was founded. The caller holds m.mu.
-func (m *Membership) release() {
-	closeAll(m.held)
-	m.held = nil
+func (m *Membership) releasePorts() {
+	closeAll(m.reservedPorts)
+	m.reservedPorts = nil
 }
 
 // Leave tells the others that this node leaves. It takes about two seconds at most. Call Shutdown after it.
 func (m *Membership) Leave() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.down {
-		return errDown
+	if m.shutDown {
+		return errShutDown
 	}
-	m.release()
+	m.releasePorts()
 	if err := m.serf.Leave(); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
@@ -200,17 +200,17 @@ func (m *Membership) Leave() error {
 // Shutdown stops the gossip. Without Leave before it, others see this node fail.
 func (m *Membership) Shutdown() error {
 	m.mu.Lock()
-	m.release()
-	m.down = true
+	m.releasePorts()
+	m.shutDown = true
 	m.cancel()
 	err := m.serf.Shutdown()
 	m.mu.Unlock()
-	<-m.notified
+	<-m.notifierDone
 	return err
 }
 
 // drain reads serf's events, without which serf would stop.
-func (m *Membership) drain(events <-chan serf.Event) {
+func (m *Membership) drainEvents(events <-chan serf.Event) {
 	for {
 		select {
 		case <-events:
@@ -229,18 +229,18 @@ func (m *Membership) wake() {
 }
 
 // notify logs changes of the list, and calls OnChange with the new one.
-func (m *Membership) notify() {
-	defer close(m.notified)
-	ticker := time.NewTicker(lookEvery)
+func (m *Membership) notifyLoop() {
+	defer close(m.notifierDone)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var last []Member
 	for {
-		now := m.Members()
-		m.logChanges(last, now)
-		if m.conf.OnChange != nil && !slices.Equal(last, now) && m.ctx.Err() == nil {
-			m.conf.OnChange(slices.Clone(now))
+		current := m.Members()
+		m.logChanges(last, current)
+		if m.conf.OnChange != nil && !slices.Equal(last, current) && m.ctx.Err() == nil {
+			m.conf.OnChange(slices.Clone(current))
 		}
-		last = now
+		last = current
 		select {
 		case <-m.ctx.Done():
 			return
@@ -251,17 +251,17 @@ func (m *Membership) notify() {
 }
 
 // logChanges logs members that are new, or have another status.
-func (m *Membership) logChanges(last, now []Member) {
-	was := make(map[string]Member, len(last))
+func (m *Membership) logChanges(last, current []Member) {
+	previous := make(map[string]Member, len(last))
 	for _, member := range last {
-		was[member.Name] = member
+		previous[member.Name] = member
 	}
-	for _, member := range now {
-		before, known := was[member.Name]
+	for _, member := range current {
+		before, known := previous[member.Name]
 		if member.ID == m.conf.ID || known && before.Status == member.Status && before.Incarnation == member.Incarnation {
 			continue
 		}
-		m.reporter.logger.LogAttrs(m.ctx, slog.LevelInfo, "member", slog.String("name", member.Name),
+		m.logs.logger.LogAttrs(m.ctx, slog.LevelInfo, "member", slog.String("name", member.Name),
 			slog.String("status", member.Status.String()), slog.String("address", member.GossipAddr()))
 	}
 }

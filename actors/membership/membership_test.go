@@ -19,7 +19,7 @@ import (
 
 const patience = 20 * time.Second // for what takes a second or two
 
-func id(c string) string { return strings.Repeat(c, hexID)[:hexID] }
+func id(c string) string { return strings.Repeat(c, hexIDLength)[:hexIDLength] }
 
 // freeBase returns the first of a range of ports of which the first few are free.
 func freeBase(t *testing.T) int {
@@ -242,7 +242,7 @@ func TestComesBackAfterReap(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	c := config(t, base, "a")
-	c.Timing.Reap, c.Timing.ReapEvery = 300*time.Millisecond, 100*time.Millisecond
+	c.Timing.Reap, c.Timing.ReapInterval = 300*time.Millisecond, 100*time.Millisecond
 	a := start(t, c)
 	c.Name, c.ID = "b", id("b")
 	b := start(t, c)
@@ -250,7 +250,7 @@ func TestComesBackAfterReap(t *testing.T) {
 	until(t, a, "b", alive(b))
 	_ = b.Shutdown()
 	eventually(t, "b is forgotten", func() bool { return sees(a, "b") == "" })
-	a.SetKnown(func() []string { return []string{"no.such.host.invalid:1", b.addr()} })
+	a.SetKnownAddrs(func() []string { return []string{"no.such.host.invalid:1", b.addr()} })
 	c.Incarnation, c.Port = 2, b.port
 	back := start(t, c)
 	until(t, a, "b", alive(back))

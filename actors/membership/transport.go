@@ -29,21 +29,21 @@ type transport struct {
 	discovery net.Listener // nil if the node has no discovery port
 	streams   chan net.Conn
 	open      atomic.Int32
-	dropped   *reporter
+	logs      *logAdapter
 	ctx       context.Context // ends with Shutdown
 	cancel    context.CancelFunc
 }
 
-func newTransport(c *Config, port int, logger *log.Logger, r *reporter) (*transport, error) {
+func newTransport(c *Config, port int, logger *log.Logger, r *logAdapter) (*transport, error) {
 	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger})
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{NetTransport: inner, streams: make(chan net.Conn), dropped: r}
+	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: r}
 	// Any recipient will do, because everything after the handshake is encrypted and a relay gains nothing.
 	t.auth = auth.Server{Secret: c.Secret, Purpose: auth.Gossip, IsRecipient: func(string) bool { return true }}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	go t.pump()
+	go t.acceptLoop()
 	return t, nil
 }
 
@@ -67,19 +67,19 @@ func (t *transport) listenForDiscovery(c *Config) int {
 				case errors.Is(err, net.ErrClosed):
 					return
 				default: // The process may have run out of file descriptors.
-					time.Sleep(discoverEvery)
+					time.Sleep(discoverInterval)
 				}
 			}
 		}()
 		return port
 	}
-	t.dropped.logger.Warn("no discovery port is free, so other nodes on this machine need --join to find this one",
+	t.logs.logger.Warn("no discovery port is free, so other nodes on this machine need --join to find this one",
 		"first", c.BasePort, "last", c.BasePort+PortSpan-1)
 	return 0
 }
 
 // listen takes the configured port, or the next free one from the first on.
-func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error) {
+func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, error) {
 	if c.Port != 0 {
 		deadline := time.Now().Add(bindTimeout)
 		for {
@@ -109,7 +109,7 @@ func (c *Config) listen(logger *log.Logger, r *reporter) (*transport, int, error
 func inUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
 
 // pump authenticates the connections to the gossip port.
-func (t *transport) pump() {
+func (t *transport) acceptLoop() {
 	for {
 		select {
 		case c := <-t.NetTransport.StreamCh():
@@ -124,15 +124,15 @@ func (t *transport) pump() {
 func (t *transport) admit(c net.Conn) {
 	if err := t.auth.Accept(t.ctx, c); err != nil {
 		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
-			t.dropped.bad.Add(1)
-			t.dropped.warn("refused a connection to the gossip port", fmt.Sprintf("%s: %v", c.RemoteAddr(), err))
+			t.logs.badInputs.Add(1)
+			t.logs.warn("refused a connection to the gossip port", fmt.Sprintf("%s: %v", c.RemoteAddr(), err))
 		}
 		return
 	}
 	if t.open.Add(1) > maxStreams {
 		t.open.Add(-1)
-		t.dropped.bad.Add(1)
-		t.dropped.warn("too many connections to the gossip port", c.RemoteAddr().String())
+		t.logs.badInputs.Add(1)
+		t.logs.warn("too many connections to the gossip port", c.RemoteAddr().String())
 		_ = c.Close()
 		return
 	}

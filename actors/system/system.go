@@ -14,22 +14,24 @@ type System = actor.ActorSystem
 
 // New returns an actor system that logs to logger from warnings on.
 func New(logger *slog.Logger) *actor.ActorSystem {
-	quiet := slog.New(warnings{logger.Handler()})
+	quiet := slog.New(warnHandler{logger.Handler()})
 	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
 }
 
 // warnings is a Handler for what an operator should see.
-type warnings struct{ slog.Handler }
+type warnHandler struct{ slog.Handler }
 
-func (h warnings) Enabled(ctx context.Context, level slog.Level) bool {
+func (h warnHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
 }
 
-func (h warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warnings{h.Handler.WithAttrs(attrs)}
+func (h warnHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warnHandler{h.Handler.WithAttrs(attrs)}
 }
 
-func (h warnings) WithGroup(name string) slog.Handler { return warnings{h.Handler.WithGroup(name)} }
+func (h warnHandler) WithGroup(name string) slog.Handler {
+	return warnHandler{h.Handler.WithGroup(name)}
+}
 
 // StopFailed is the supervision of parents that begin a failed child's work anew
 // in another child: they learn of the failure by its Terminated.

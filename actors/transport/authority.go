@@ -17,20 +17,20 @@ import (
 
 const (
 	// authorityLife and certificateLife are how long what is made here is valid.
-	authorityLife   = 10 * 365 * 24 * time.Hour
-	certificateLife = 2 * 365 * 24 * time.Hour
+	authorityLifetime   = 10 * 365 * 24 * time.Hour
+	certificateLifetime = 2 * 365 * 24 * time.Hour
 	// clockSlack is how far the clocks of machines may be behind the maker's.
-	clockSlack = time.Hour
+	maxClockSkew = time.Hour
 )
 
 // Pair is a certificate and its key, both PEM.
-type Pair struct{ Cert, Key []byte }
+type KeyPair struct{ Cert, Key []byte }
 
 // MakeAuthority makes a certificate authority for one cluster.
-func MakeAuthority(name string) (Pair, error) {
+func NewAuthority(name string) (KeyPair, error) {
 	return issue(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
-		NotAfter:              time.Now().Add(authorityLife),
+		NotAfter:              time.Now().Add(authorityLifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		IsCA:                  true,
 		BasicConstraintsValid: true,
@@ -40,17 +40,17 @@ func MakeAuthority(name string) (Pair, error) {
 
 // MakeCertificate makes the certificate of a node that is reached at hosts, names
 // and addresses. The node presents it to whom it connects to as well.
-func MakeCertificate(authority Pair, hosts ...string) (Pair, error) {
+func NewCertificate(authority KeyPair, hosts ...string) (KeyPair, error) {
 	if len(hosts) == 0 {
-		return Pair{}, errors.New("certificate: no host to name in it")
+		return KeyPair{}, errors.New("certificate: no host to name in it")
 	}
 	parent, err := tls.X509KeyPair(authority.Cert, authority.Key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certificate: authority: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: authority: %w", err)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: hosts[0]},
-		NotAfter:              time.Now().Add(certificateLife),
+		NotAfter:              time.Now().Add(certificateLifetime),
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
@@ -67,19 +67,19 @@ func MakeCertificate(authority Pair, hosts ...string) (Pair, error) {
 
 // issue completes the template with a new key and signs it, by itself without a
 // parent.
-func issue(template *x509.Certificate, parent *tls.Certificate) (Pair, error) {
+func issue(template *x509.Certificate, parent *tls.Certificate) (KeyPair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certificate: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: %w", err)
 	}
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
-		return Pair{}, fmt.Errorf("certificate: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: %w", err)
 	}
-	template.NotBefore = time.Now().Add(-clockSlack)
+	template.NotBefore = time.Now().Add(-maxClockSkew)
 	signer, signKey := template, any(key)
 	if parent != nil {
 		if !parent.Leaf.IsCA {
-			return Pair{}, errors.New("certificate: that is no authority's")
+			return KeyPair{}, errors.New("certificate: that is no authority's")
 		}
 		signer, signKey = parent.Leaf, parent.PrivateKey
 		if template.NotAfter.After(signer.NotAfter) {
@@ -88,13 +88,13 @@ func issue(template *x509.Certificate, parent *tls.Certificate) (Pair, error) {
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, signer, &key.PublicKey, signKey)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certificate: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: %w", err)
 	}
 	encoded, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certificate: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: %w", err)
 	}
-	return Pair{
+	return KeyPair{
 		Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 		Key:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}),
 	}, nil

@@ -66,7 +66,7 @@ func unharmed(t testing.TB, n, peer *node) {
 	if n.Refused() > 0 && lines == 0 {
 		t.Error("refusals are not logged")
 	}
-	if seconds := int(time.Since(n.epoch)/time.Second) + 1; lines > seconds {
+	if seconds := int(time.Since(n.startedAt)/time.Second) + 1; lines > seconds {
 		t.Errorf("%d lines in the log within %d seconds", lines, seconds)
 	}
 }
@@ -369,10 +369,10 @@ func TestWrongPeers(t *testing.T) {
 func TestTooManyConnections(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.echo(t, b.Addr())
-	eventually(t, "the handshake is over", func() bool { return b.gate.open.Load() == 1 })
-	b.gate.mu.Lock()
-	b.gate.limit = 4
-	b.gate.mu.Unlock()
+	eventually(t, "the handshake is over", func() bool { return b.guard.open.Load() == 1 })
+	b.guard.mu.Lock()
+	b.guard.limit = 4
+	b.guard.mu.Unlock()
 	var open []net.Conn
 	for range 6 {
 		c, err := net.Dial("tcp", b.Addr())
@@ -388,9 +388,9 @@ func TestTooManyConnections(t *testing.T) {
 		c.Close()
 	}
 	eventually(t, "there is room", func() bool {
-		b.gate.mu.Lock()
-		defer b.gate.mu.Unlock()
-		return len(b.gate.shaking) == 0
+		b.guard.mu.Lock()
+		defer b.guard.mu.Unlock()
+		return len(b.guard.handshaking) == 0
 	})
 	start(t, "c", nil).echo(t, b.Addr())
 }

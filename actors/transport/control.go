@@ -12,9 +12,9 @@ import (
 )
 
 var (
-	errMalformed = errors.New("malformed")
-	errCluster   = errors.New("of another cluster")
-	errKind      = errors.New("of an unknown kind")
+	errMalformed    = errors.New("malformed")
+	errWrongCluster = errors.New("of another cluster")
+	errUnknownKind  = errors.New("of an unknown kind")
 )
 
 // handlers has the handlers of messages, by kind.
@@ -58,11 +58,11 @@ func (t *Transport) receive(ctx actor.Context) {
 		return
 	}
 	if p := t.peers.get(from.Address); p != nil {
-		p.heard()
+		p.resetBackoff()
 	}
 	switch {
 	case e.Reply:
-		t.calls.answer(e)
+		t.requests.complete(e)
 	case e.Correlation != 0:
 		t.serve(from, e)
 	default:
@@ -80,14 +80,14 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if own := t.config.ClusterID(); own != "" && own != e.ClusterId {
-		guest := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
-		if !guest {
-			err := fmt.Errorf("%w: this node is of cluster %s, %s of %q", errCluster, own, e.FromId, e.ClusterId)
-			t.deny(e, err)
+		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
+		if !exempt {
+			err := fmt.Errorf("%w: this node is of cluster %s, %s of %q", errWrongCluster, own, e.FromId, e.ClusterId)
+			t.replyError(e, err)
 			return err
 		}
 	}
-	return t.senders.admit(process{e.FromId, e.FromIncarnation}, e.Sequence)
+	return t.replayFilter.admit(senderID{e.FromId, e.FromIncarnation}, e.Sequence)
 }
 
 // handle gives a message to its handler.
@@ -96,15 +96,15 @@ func (t *Transport) handle(from From, e *troupev1.Envelope) {
 	handler := t.handlers.messages[Kind(e.Kind)]
 	t.handlers.mu.RUnlock()
 	if handler == nil {
-		t.refuse("message", from.Address, fmt.Errorf("%w: %d", errKind, e.Kind))
+		t.refuse("message", from.Address, fmt.Errorf("%w: %d", errUnknownKind, e.Kind))
 		return
 	}
-	defer t.caught(e.Kind)
+	defer t.recoverHandler(e.Kind)
 	handler(from, e.Payload)
 }
 
 // caught recovers from a panic of a handler, so that other messages are still handled.
-func (t *Transport) caught(kind uint32) {
+func (t *Transport) recoverHandler(kind uint32) {
 	if r := recover(); r != nil {
 		t.panics.Add(1)
 		t.config.Logger.Error("a handler of control messages has panicked", "kind", kind, "panic", r, "stack", string(debug.Stack()))

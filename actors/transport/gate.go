@@ -20,32 +20,32 @@ import (
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 var (
-	errTooMany  = errors.New("too many connections")
-	errPreface  = errors.New("not HTTP/2")
-	errStranger = errors.New("it ended without saying who it is")
+	errTooManyConns = errors.New("too many connections")
+	errPreface      = errors.New("not HTTP/2")
+	errUnidentified = errors.New("it ended without saying who it is")
 )
 
 // gate is the credentials of the port and of connections to peers. It sees each
 // connection before gRPC does: it bounds, counts and authenticates them, looks whether they are
 // HTTP/2 at all, and closes those that are still shaking hands when the port stops.
-type gate struct {
+type connGuard struct {
 	tls    *TLS // nil: plain
 	auth   *auth.Server
 	refuse func(reason string, from string, err error)
 
-	mu      sync.Mutex
-	shaking map[net.Conn]struct{}
-	closed  bool
-	limit   int
-	open    atomic.Int64 // connections after their handshake
+	mu          sync.Mutex
+	handshaking map[net.Conn]struct{}
+	closed      bool
+	limit       int
+	open        atomic.Int64 // connections after their handshake
 }
 
-func newGate(t *TLS, server *auth.Server, refuse func(string, string, error)) *gate {
-	return &gate{tls: t, auth: server, refuse: refuse, shaking: map[net.Conn]struct{}{}, limit: maxConnections}
+func newConnGuard(t *TLS, server *auth.Server, refuse func(string, string, error)) *connGuard {
+	return &connGuard{tls: t, auth: server, refuse: refuse, handshaking: map[net.Conn]struct{}{}, limit: maxConnections}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (g *gate) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (g *connGuard) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if g.tls != nil {
 		host, _, err := net.SplitHostPort(authority)
 		if err != nil {
@@ -67,13 +67,13 @@ func (authenticated) AuthType() string { return "gate" }
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC has set a
 // deadline for it.
-func (g *gate) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if err := g.enter(raw); err != nil {
+func (g *connGuard) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if err := g.beginHandshake(raw); err != nil {
 		g.refuse("connection", raw.RemoteAddr().String(), err)
 		return nil, nil, err
 	}
-	conn, info, err := g.shake(raw)
-	g.leave(raw)
+	conn, info, err := g.handshake(raw)
+	g.endHandshake(raw)
 	if err != nil {
 		if !errors.Is(err, io.EOF) { // who says nothing and goes has looked whether the port is open
 			g.refuse("connection", raw.RemoteAddr().String(), err)
@@ -83,7 +83,7 @@ func (g *gate) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 	return conn, info, nil
 }
 
-func (g *gate) shake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (g *connGuard) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if g.tls != nil {
 		conn = tls.Server(conn, g.tls.ServerConfig())
 	}
@@ -98,41 +98,41 @@ func (g *gate) shake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 		return nil, nil, errPreface
 	}
 	g.open.Add(1)
-	in := &admitted{Conn: conn, first: bytes.NewReader(first), gate: g}
+	in := &admittedConn{Conn: conn, unread: bytes.NewReader(first), guard: g}
 	return in, in, nil
 }
 
-func (g *gate) enter(raw net.Conn) error {
+func (g *connGuard) beginHandshake(raw net.Conn) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
 	case g.closed:
 		return ErrStopped
-	case int(g.open.Load())+len(g.shaking) >= g.limit:
-		return errTooMany
+	case int(g.open.Load())+len(g.handshaking) >= g.limit:
+		return errTooManyConns
 	}
-	g.shaking[raw] = struct{}{}
+	g.handshaking[raw] = struct{}{}
 	return nil
 }
 
-func (g *gate) leave(raw net.Conn) {
+func (g *connGuard) endHandshake(raw net.Conn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.shaking, raw)
+	delete(g.handshaking, raw)
 }
 
 // close ends all handshakes under way; no connection is admitted any more.
-func (g *gate) close() {
+func (g *connGuard) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed = true
-	for raw := range g.shaking {
+	for raw := range g.handshaking {
 		_ = raw.Close()
 	}
 }
 
 // Info implements credentials.TransportCredentials.
-func (g *gate) Info() credentials.ProtocolInfo {
+func (g *connGuard) Info() credentials.ProtocolInfo {
 	if g.tls == nil {
 		return insecure.NewCredentials().Info()
 	}
@@ -140,38 +140,38 @@ func (g *gate) Info() credentials.ProtocolInfo {
 }
 
 // Clone implements credentials.TransportCredentials: there is one gate.
-func (g *gate) Clone() credentials.TransportCredentials { return g }
+func (g *connGuard) Clone() credentials.TransportCredentials { return g }
 
 // OverrideServerName implements credentials.TransportCredentials.
-func (g *gate) OverrideServerName(string) error { return errors.ErrUnsupported }
+func (g *connGuard) OverrideServerName(string) error { return errors.ErrUnsupported }
 
 // admitted is a connection that has passed, with the bytes read to see that it may.
 // It is its own credentials.AuthInfo, so that its streams find it.
-type admitted struct {
+type admittedConn struct {
 	net.Conn
-	first   *bytes.Reader
-	gate    *gate
-	greeted atomic.Bool // it has said who it is, as Proto.Actor does
-	once    sync.Once
+	unread     *bytes.Reader
+	guard      *connGuard
+	identified atomic.Bool // it has said who it is, as Proto.Actor does
+	once       sync.Once
 }
 
 // AuthType implements credentials.AuthInfo.
-func (c *admitted) AuthType() string { return "gate" }
+func (c *admittedConn) AuthType() string { return "gate" }
 
-func (c *admitted) Read(b []byte) (int, error) {
-	if c.first.Len() > 0 {
-		return c.first.Read(b)
+func (c *admittedConn) Read(b []byte) (int, error) {
+	if c.unread.Len() > 0 {
+		return c.unread.Read(b)
 	}
 	return c.Conn.Read(b)
 }
 
 // Close is what gRPC ends every connection with. One that has not said who it is
 // was none of a peer.
-func (c *admitted) Close() error {
+func (c *admittedConn) Close() error {
 	c.once.Do(func() {
-		c.gate.open.Add(-1)
-		if !c.greeted.Load() {
-			c.gate.refuse("connection", c.RemoteAddr().String(), errStranger)
+		c.guard.open.Add(-1)
+		if !c.identified.Load() {
+			c.guard.refuse("connection", c.RemoteAddr().String(), errUnidentified)
 		}
 	})
 	return c.Conn.Close()

@@ -20,14 +20,14 @@ import (
 const receiveMethod = "/remote.Remoting/Receive"
 
 var (
-	errMethod   = errors.New("an unknown method")
-	errGreeting = errors.New("it must say who it is first, and once")
-	errBatch    = errors.New("a batch that no peer sends")
+	errMethod         = errors.New("an unknown method")
+	errConnectRequest = errors.New("it must say who it is first, and once")
+	errBatch          = errors.New("a batch that no peer sends")
 )
 
 func (t *Transport) serverOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.Creds(t.gate),
+		grpc.Creds(t.guard),
 		grpc.StreamInterceptor(t.serveStream),
 		grpc.UnaryInterceptor(func(ctx context.Context, _ any, _ *grpc.UnaryServerInfo, _ grpc.UnaryHandler) (any, error) {
 			return nil, t.refuseMethod(ctx)
@@ -39,8 +39,8 @@ func (t *Transport) serverOptions() []grpc.ServerOption {
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingEvery, Timeout: pingTimeout, MaxConnectionIdle: idleTimeout}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingEvery / 2, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingInterval, Timeout: pingTimeout, MaxConnectionIdle: idleTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingInterval / 2, PermitWithoutStream: true}),
 	}
 }
 
@@ -50,9 +50,9 @@ func (t *Transport) refuseMethod(ctx context.Context) error {
 }
 
 // connectionOf returns the connection of a stream.
-func connectionOf(ctx context.Context) *admitted {
+func connectionOf(ctx context.Context) *admittedConn {
 	p, _ := grpcpeer.FromContext(ctx)
-	return p.AuthInfo.(*admitted) // the gate has made it
+	return p.AuthInfo.(*admittedConn) // the gate has made it
 }
 
 // serveStream stands around Proto.Actor's reader, which believes what it reads: an
@@ -77,9 +77,9 @@ func (t *Transport) serveStream(srv any, s grpc.ServerStream, info *grpc.StreamS
 // else ends the stream.
 type inbound struct {
 	grpc.ServerStream
-	transport *Transport
-	conn      *admitted
-	greeted   bool
+	transport  *Transport
+	conn       *admittedConn
+	identified bool
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -112,21 +112,21 @@ func (in *inbound) SendMsg(m any) error {
 
 // inspect refuses what no peer sends.
 func (in *inbound) inspect(m *remote.RemoteMessage) error {
-	if greeting := m.GetConnectRequest(); greeting != nil {
-		server := greeting.GetServerConnection()
-		if in.greeted || server == nil || len(server.Address) > maxAddress || len(server.SystemId) > maxName {
-			return errGreeting
+	if request := m.GetConnectRequest(); request != nil {
+		server := request.GetServerConnection()
+		if in.identified || server == nil || len(server.Address) > maxAddress || len(server.SystemId) > maxName {
+			return errConnectRequest
 		}
-		in.greeted = true
-		in.conn.greeted.Store(true)
+		in.identified = true
+		in.conn.identified.Store(true)
 		return nil
 	}
 	batch := m.GetMessageBatch()
 	switch {
 	case batch == nil:
 		return errBatch
-	case !in.greeted:
-		return errGreeting
+	case !in.identified:
+		return errConnectRequest
 	case in.transport.inbox.full():
 		in.transport.dropped.Add(uint64(len(batch.Envelopes)))
 		batch.Envelopes = nil

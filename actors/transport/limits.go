@@ -56,21 +56,21 @@ const (
 	handshakeTimeout = 5 * time.Second
 	// firstPause and lastPause are how long a peer that could not be reached is let
 	// alone: it doubles from the one to the other.
-	firstPause = 100 * time.Millisecond
-	lastPause  = 800 * time.Millisecond
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 800 * time.Millisecond
 	// unreachedFor is how long a peer may not be reached before that is logged: gossip
 	// notices sooner that one has ended or left.
-	unreachedFor = 5 * time.Second
+	logUnreachableAfter = 5 * time.Second
 	// pingEvery and pingTimeout find connections whose other end is gone without a
 	// word. gRPC pings no more often than every ten seconds; members that are silent
 	// are marked down much sooner.
-	pingEvery   = 10 * time.Second
-	pingTimeout = 5 * time.Second
+	pingInterval = 10 * time.Second
+	pingTimeout  = 5 * time.Second
 	// idleTimeout is how long a connection may have no stream.
 	idleTimeout = 10 * time.Second
 	// defaultWait is a request's deadline if its context has none, maxWait the most.
-	defaultWait = 5 * time.Second
-	maxWait     = time.Hour
+	defaultRequestTimeout = 5 * time.Second
+	maxRequestTimeout     = time.Hour
 	// reportEvery is how often refusals are logged at most.
-	reportEvery = time.Second
+	refusalLogInterval = time.Second
 )

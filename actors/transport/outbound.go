@@ -28,33 +28,33 @@ import (
 //     that the stream has ended in peace, which it only notes.
 type outbound struct {
 	grpc.ClientStream
-	transport *Transport
-	peer      *peer
-	cancel    context.CancelFunc
-	patience  *time.Timer // until the peer has answered
-	answered  bool        // only touched by who reads, one goroutine after another
-	over      atomic.Bool // nothing of it matters any more
-	once      sync.Once
+	transport    *Transport
+	peer         *peer
+	cancel       context.CancelFunc
+	connectTimer *time.Timer // until the peer has answered
+	connected    bool        // only touched by who reads, one goroutine after another
+	closed       atomic.Bool // nothing of it matters any more
+	once         sync.Once
 }
 
 // connectFailure is what an endpoint that cannot connect panics with.
 type connectFailure struct{ error }
 
 var (
-	errSpoke  = errors.New("it said what a peer never says")
-	errClosed = errors.New("it closed the connection")
+	errUnexpectedMessage = errors.New("it said what a peer never says")
+	errClosed            = errors.New("it closed the connection")
 )
 
 func (t *Transport) dialOptions() []grpc.DialOption {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(t.gate),
+		grpc.WithTransportCredentials(t.guard),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "tcp", addr)
 		}),
 		grpc.WithStreamInterceptor(t.openStream),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: pingTimeout}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxConnectResponse)),
 		grpc.WithMaxHeaderListSize(maxHeaders),
 		grpc.WithInitialWindowSize(maxConnectResponse),
@@ -71,24 +71,24 @@ func (t *Transport) openStream(_ context.Context, desc *grpc.StreamDesc, cc *grp
 		panic(connectFailure{err})
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
-	o := &outbound{transport: t, peer: p, cancel: cancel, patience: time.AfterFunc(connectTimeout, cancel)}
+	o := &outbound{transport: t, peer: p, cancel: cancel, connectTimer: time.AfterFunc(connectTimeout, cancel)}
 	p.mu.Lock()
 	p.stream = o
 	p.mu.Unlock()
 	if o.ClientStream, err = streamer(ctx, desc, cc, method, options...); err != nil {
-		o.lose(err)
+		o.terminate(err)
 		panic(connectFailure{err})
 	}
 	return o, nil
 }
 
 // lose ends the stream, once.
-func (o *outbound) lose(err error) {
+func (o *outbound) terminate(err error) {
 	o.once.Do(func() {
-		o.over.Store(true)
-		o.patience.Stop()
+		o.closed.Store(true)
+		o.connectTimer.Stop()
 		o.cancel()
-		o.transport.lost(o.peer, o, err)
+		o.transport.connectionLost(o.peer, o, err)
 	})
 }
 
@@ -96,63 +96,63 @@ func (o *outbound) lose(err error) {
 // then a goroutine reads to learn of the end.
 func (o *outbound) RecvMsg(m any) error {
 	err := o.ClientStream.RecvMsg(m)
-	if !o.answered {
-		return o.firstAnswer(m, err)
+	if !o.connected {
+		return o.finishConnect(m, err)
 	}
-	if o.over.Load() {
+	if o.closed.Load() {
 		return io.EOF
 	}
 	if err == nil {
-		err = errSpoke
+		err = errUnexpectedMessage
 		if message, ok := m.(*remote.RemoteMessage); ok && message.GetDisconnectRequest() != nil {
 			err = errClosed
 		}
 	} else if errors.Is(err, io.EOF) {
 		err = errClosed
 	}
-	o.lose(err)
+	o.terminate(err)
 	return io.EOF
 }
 
 // firstAnswer ends the making of the connection. That the answer may say "blocked"
 // is of no interest: the catalog decides who belongs.
-func (o *outbound) firstAnswer(m any, err error) error {
+func (o *outbound) finishConnect(m any, err error) error {
 	if message, ok := m.(*remote.RemoteMessage); err == nil && (!ok || message.GetConnectResponse() == nil) {
-		err = errSpoke
+		err = errUnexpectedMessage
 	}
-	if err != nil || !o.patience.Stop() {
+	if err != nil || !o.connectTimer.Stop() {
 		if err == nil {
 			err = context.DeadlineExceeded
 		}
-		o.lose(err)
+		o.terminate(err)
 		panic(connectFailure{err})
 	}
-	o.answered = true
-	o.peer.heard()
+	o.connected = true
+	o.peer.resetBackoff()
 	return nil
 }
 
 // SendMsg implements grpc.ClientStream.
 func (o *outbound) SendMsg(m any) error {
 	err := o.ClientStream.SendMsg(m)
-	if message, ok := m.(*remote.RemoteMessage); ok && !o.over.Load() {
+	if message, ok := m.(*remote.RemoteMessage); ok && !o.closed.Load() {
 		bytes := 0
 		envelopes := message.GetMessageBatch().GetEnvelopes()
 		for _, e := range envelopes {
 			bytes += len(e.MessageData)
 		}
 		if len(envelopes) > 0 {
-			o.peer.written(len(envelopes), bytes)
+			o.peer.release(len(envelopes), bytes)
 			if err != nil {
 				o.transport.dropped.Add(uint64(len(envelopes)))
 			}
 		} else if err != nil { // who it is could not be said
-			o.lose(err)
+			o.terminate(err)
 			panic(connectFailure{err})
 		}
 	}
 	if err != nil {
-		o.lose(err)
+		o.terminate(err)
 	}
 	return err
 }
@@ -160,6 +160,6 @@ func (o *outbound) SendMsg(m any) error {
 // CloseSend implements grpc.ClientStream: the endpoint stops.
 func (o *outbound) CloseSend() error {
 	err := o.ClientStream.CloseSend()
-	o.lose(errClosed)
+	o.terminate(errClosed)
 	return err
 }

@@ -44,11 +44,11 @@ type peer struct {
 	// What Proto.Actor has been given and has not written.
 	queued, queuedBytes int
 	// After a failure nothing is tried before the time until.
-	pause time.Duration
-	until time.Time
-	why   error
-	since time.Time // when it was first not reached, zero: it is reached, or that was logged
-	used  time.Time
+	backoff          time.Duration
+	retryAt          time.Time
+	lastErr          error
+	unreachableSince time.Time // when it was first not reached, zero: it is reached, or that was logged
+	lastUsed         time.Time
 }
 
 // checkAddress tells whether addr is a host:port.
@@ -72,7 +72,7 @@ func (t *Transport) peer(addr string) (*peer, error) {
 	if len(t.peers.known) >= maxPeers && !t.peers.evict() {
 		return nil, ErrOverloaded
 	}
-	p := &peer{addr: addr, pid: actor.NewPID(addr, controlName), self: addr == t.addr, used: time.Now()}
+	p := &peer{addr: addr, pid: actor.NewPID(addr, controlName), self: addr == t.addr, lastUsed: time.Now()}
 	t.peers.known[addr] = p
 	return p, nil
 }
@@ -84,7 +84,7 @@ func (ps *peers) evict() bool {
 	for _, p := range ps.known {
 		p.mu.Lock()
 		idle := p.stream == nil && !p.down && p.queued == 0
-		if idle && (oldest == nil || p.used.Before(oldest.used)) {
+		if idle && (oldest == nil || p.lastUsed.Before(oldest.lastUsed)) {
 			oldest = p
 		}
 		p.mu.Unlock()
@@ -110,7 +110,7 @@ func (t *Transport) MarkDown(addr string) {
 	if stream != nil {
 		stream.cancel() // its writer may hang at a peer that does not read
 	}
-	t.calls.fail(p, ErrDown)
+	t.requests.fail(p, ErrDown)
 }
 
 // MarkUp takes MarkDown back. The peer is tried at once.
@@ -119,14 +119,14 @@ func (t *Transport) MarkUp(addr string) {
 		p.mu.Lock()
 		p.down = false
 		p.mu.Unlock()
-		p.heard()
+		p.resetBackoff()
 	}
 }
 
 // heard ends the pause after a failure: the peer has shown that it is there.
-func (p *peer) heard() {
+func (p *peer) resetBackoff() {
 	p.mu.Lock()
-	p.pause, p.until = 0, time.Time{}
+	p.backoff, p.retryAt = 0, time.Time{}
 	p.mu.Unlock()
 }
 
@@ -164,7 +164,7 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.ready(e.Reply); err != nil {
+	if err := p.checkSendable(e.Reply); err != nil {
 		return err
 	}
 	e.Sequence = t.sequence.Add(1)
@@ -172,7 +172,7 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 		if t.inbox.full() {
 			return ErrOverloaded
 		}
-	} else if err := p.queue(e.Size()); err != nil {
+	} else if err := p.reserve(e.Size()); err != nil {
 		return err
 	}
 	t.system.Root.Send(p.pid, e)
@@ -181,18 +181,18 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 
 // ready tells why nothing is sent to the peer now. Who has just asked gets its
 // answer even if it is marked down.
-func (p *peer) ready(reply bool) error {
-	p.used = time.Now()
+func (p *peer) checkSendable(reply bool) error {
+	p.lastUsed = time.Now()
 	if p.down && !reply {
 		return ErrDown
 	}
-	if p.used.Before(p.until) {
-		return p.why
+	if p.lastUsed.Before(p.retryAt) {
+		return p.lastErr
 	}
 	return nil
 }
 
-func (p *peer) queue(bytes int) error {
+func (p *peer) reserve(bytes int) error {
 	if p.queued >= MaxQueued || p.queuedBytes+bytes > MaxQueuedBytes {
 		return ErrOverloaded
 	}
@@ -202,7 +202,7 @@ func (p *peer) queue(bytes int) error {
 }
 
 // written takes messages off the count.
-func (p *peer) written(messages, bytes int) {
+func (p *peer) release(messages, bytes int) {
 	p.mu.Lock()
 	p.queued = max(p.queued-messages, 0)
 	if p.queuedBytes = max(p.queuedBytes-bytes, 0); p.queued == 0 {
@@ -215,7 +215,7 @@ func (p *peer) written(messages, bytes int) {
 // that waits in it, so that nothing of the old endpoint is counted for the next.
 // After Stop there is no next: an endpoint that is still being made would ask for
 // one, of a supervisor that is gone.
-func (t *Transport) lost(p *peer, o *outbound, err error) {
+func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	stopped := t.ctx.Err() != nil
 	if !stopped {
 		t.system.EventStream.Publish(&remote.EndpointTerminatedEvent{Address: p.addr})
@@ -227,18 +227,18 @@ func (t *Transport) lost(p *peer, o *outbound, err error) {
 	}
 	t.dropped.Add(uint64(p.queued))
 	p.queued, p.queuedBytes = 0, 0
-	if p.pause == 0 {
-		p.since = time.Now()
+	if p.backoff == 0 {
+		p.unreachableSince = time.Now()
 	}
-	p.pause = min(max(2*p.pause, firstPause), lastPause)
-	p.until, p.why = time.Now().Add(p.pause), err
-	tell := !p.since.IsZero() && time.Since(p.since) >= unreachedFor && !p.down && !stopped
-	if tell {
-		p.since = time.Time{}
+	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+	p.retryAt, p.lastErr = time.Now().Add(p.backoff), err
+	shouldLog := !p.unreachableSince.IsZero() && time.Since(p.unreachableSince) >= logUnreachableAfter && !p.down && !stopped
+	if shouldLog {
+		p.unreachableSince = time.Time{}
 	}
 	p.mu.Unlock()
-	t.calls.fail(p, err)
-	if tell {
+	t.requests.fail(p, err)
+	if shouldLog {
 		t.config.Logger.Warn("a node of the cluster cannot be reached at its port for control messages (--actor-port): is it open?", "address", p.addr)
 	}
 	t.config.Logger.Debug("no connection for control messages", "peer", p.addr, "why", err)

@@ -19,13 +19,13 @@ func (e *RemoteError) Error() string { return e.Text }
 type requestHandler = func(ctx context.Context, from From, payload []byte) ([]byte, error)
 
 // calls are this node's requests without an answer.
-type calls struct {
+type pendingRequests struct {
 	mu   sync.Mutex
 	next uint64
-	open map[uint64]*call
+	byID map[uint64]*pendingRequest
 }
 
-type call struct {
+type pendingRequest struct {
 	peer *peer
 	done chan result // holds one
 }
@@ -45,19 +45,19 @@ func (t *Transport) Request(ctx context.Context, addr string, kind Kind, payload
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(defaultWait)
+		deadline = time.Now().Add(defaultRequestTimeout)
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	wait := min(max(time.Until(deadline), time.Millisecond), maxWait)
-	c := &call{peer: p, done: make(chan result, 1)}
-	id, err := t.calls.add(c)
+	timeout := min(max(time.Until(deadline), time.Millisecond), maxRequestTimeout)
+	c := &pendingRequest{peer: p, done: make(chan result, 1)}
+	id, err := t.requests.add(c)
 	if err != nil {
 		return nil, err
 	}
-	defer t.calls.remove(id)
-	e := &troupev1.Envelope{Kind: uint32(kind), Correlation: id, Wait: uint32(wait.Milliseconds()), Payload: payload}
+	defer t.requests.remove(id)
+	e := &troupev1.Envelope{Kind: uint32(kind), Correlation: id, Wait: uint32(timeout.Milliseconds()), Payload: payload}
 	if err := t.send(p, e); err != nil {
 		return nil, err
 	}
@@ -69,47 +69,47 @@ func (t *Transport) Request(ctx context.Context, addr string, kind Kind, payload
 	}
 }
 
-func (c *calls) add(one *call) (uint64, error) {
+func (c *pendingRequests) add(request *pendingRequest) (uint64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.open) >= MaxPending {
+	if len(c.byID) >= MaxPending {
 		return 0, ErrOverloaded
 	}
 	c.next++
-	c.open[c.next] = one
+	c.byID[c.next] = request
 	return c.next, nil
 }
 
-func (c *calls) remove(id uint64) {
+func (c *pendingRequests) remove(id uint64) {
 	c.mu.Lock()
-	delete(c.open, id)
+	delete(c.byID, id)
 	c.mu.Unlock()
 }
 
 // answer ends the call that the reply is for; late ones are for none.
-func (c *calls) answer(e *troupev1.Envelope) {
+func (c *pendingRequests) complete(e *troupev1.Envelope) {
 	c.mu.Lock()
-	one := c.open[e.Correlation]
-	delete(c.open, e.Correlation)
+	request := c.byID[e.Correlation]
+	delete(c.byID, e.Correlation)
 	c.mu.Unlock()
-	if one == nil {
+	if request == nil {
 		return
 	}
 	if e.Error != "" {
-		one.done <- result{err: &RemoteError{e.Error}}
+		request.done <- result{err: &RemoteError{e.Error}}
 	} else {
-		one.done <- result{payload: e.Payload}
+		request.done <- result{payload: e.Payload}
 	}
 }
 
 // fail ends all calls to p, nil: to everybody.
-func (c *calls) fail(p *peer, err error) {
+func (c *pendingRequests) fail(p *peer, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, one := range c.open {
-		if p == nil || one.peer == p {
-			one.done <- result{err: err}
-			delete(c.open, id)
+	for id, request := range c.byID {
+		if p == nil || request.peer == p {
+			request.done <- result{err: err}
+			delete(c.byID, id)
 		}
 	}
 }
@@ -132,22 +132,22 @@ func (t *Transport) serve(from From, e *troupev1.Envelope) {
 	handler := t.handlers.requests[Kind(e.Kind)]
 	t.handlers.mu.RUnlock()
 	if handler == nil {
-		err := fmt.Errorf("%w: %d", errKind, e.Kind)
+		err := fmt.Errorf("%w: %d", errUnknownKind, e.Kind)
 		t.refuse("request", from.Address, err)
-		t.deny(e, err)
+		t.replyError(e, err)
 		return
 	}
 	select {
-	case t.slots <- struct{}{}:
+	case t.handlerSlots <- struct{}{}:
 	default:
 		t.dropped.Add(1)
-		t.deny(e, ErrOverloaded)
+		t.replyError(e, ErrOverloaded)
 		return
 	}
 	t.running.Go(func() {
-		defer func() { <-t.slots }()
-		wait := min(time.Duration(e.Wait)*time.Millisecond, maxWait)
-		ctx, cancel := context.WithTimeout(t.ctx, wait)
+		defer func() { <-t.handlerSlots }()
+		timeout := min(time.Duration(e.Wait)*time.Millisecond, maxRequestTimeout)
+		ctx, cancel := context.WithTimeout(t.ctx, timeout)
 		defer cancel()
 		payload, err := t.run(ctx, handler, from, e)
 		if err == nil && len(payload) > MaxPayload {
@@ -161,13 +161,13 @@ var errPanicked = errors.New("the handler of the request has panicked")
 
 func (t *Transport) run(ctx context.Context, handler requestHandler, from From, e *troupev1.Envelope) (payload []byte, err error) {
 	err = errPanicked
-	defer t.caught(e.Kind)
+	defer t.recoverHandler(e.Kind)
 	payload, err = handler(ctx, from, e.Payload)
 	return payload, err
 }
 
 // deny answers a request that has no handler to answer it.
-func (t *Transport) deny(e *troupev1.Envelope, err error) {
+func (t *Transport) replyError(e *troupev1.Envelope, err error) {
 	if e.Correlation != 0 && !e.Reply {
 		t.reply(e, nil, err)
 	}

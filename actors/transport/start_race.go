@@ -26,18 +26,18 @@ func startRemote(r *remote.Remote, system *actor.ActorSystem, config *remote.Con
 	})
 	system.ProcessRegistry.Address = config.AdvertisedHost
 	manager := newEndpointManager(r)
-	*(*unsafe.Pointer)(hidden(r, "edpManager").UnsafePointer()) = manager
+	*(*unsafe.Pointer)(unexportedField(r, "edpManager").UnsafePointer()) = manager
 	startEndpointManager(manager)
 	server := grpc.NewServer(config.ServerOptions...)
-	*(**grpc.Server)(hidden(r, "s").UnsafePointer()) = server
-	reader := hidden(r, "edpReader")
+	*(**grpc.Server)(unexportedField(r, "s").UnsafePointer()) = server
+	reader := unexportedField(r, "edpReader")
 	*(*unsafe.Pointer)(reader.UnsafePointer()) = newEndpointReader(r)
 	remote.RegisterRemotingServer(server, reader.Elem().Interface().(remote.RemotingServer))
 	go func() { _ = server.Serve(listener) }()
 }
 
 // hidden returns a pointer to a field of r.
-func hidden(r *remote.Remote, field string) reflect.Value {
+func unexportedField(r *remote.Remote, field string) reflect.Value {
 	f := reflect.ValueOf(r).Elem().FieldByName(field)
 	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer())
 }

@@ -20,13 +20,13 @@ type TLS struct {
 	files [3]string // certificate, key, authority
 
 	mu    sync.Mutex
-	seen  [3]stamp
+	seen  [3]fileStamp
 	cert  *tls.Certificate
 	roots *x509.CertPool
 }
 
 // stamp tells a file's states apart.
-type stamp struct {
+type fileStamp struct {
 	modified time.Time
 	size     int64
 }
@@ -44,19 +44,19 @@ func LoadTLS(certFile, keyFile, caFile string) (*TLS, error) {
 	return t, nil
 }
 
-func (t *TLS) stamps() (s [3]stamp, err error) {
+func (t *TLS) stamps() (s [3]fileStamp, err error) {
 	for i, name := range t.files {
 		info, err := os.Stat(name)
 		if err != nil {
 			return s, fmt.Errorf("tls: %w", err)
 		}
-		s[i] = stamp{info.ModTime(), info.Size()}
+		s[i] = fileStamp{info.ModTime(), info.Size()}
 	}
 	return s, nil
 }
 
 // load reads the files, whose states were seen before.
-func (t *TLS) load(seen [3]stamp) error {
+func (t *TLS) load(seen [3]fileStamp) error {
 	cert, err := tls.LoadX509KeyPair(t.files[0], t.files[1])
 	if err != nil {
 		return fmt.Errorf("tls: %s: %w", t.files[0], err)
@@ -84,7 +84,7 @@ func (t *TLS) current() (*tls.Certificate, *x509.CertPool) {
 }
 
 // Ends returns when the node's certificate expires.
-func (t *TLS) Ends() time.Time {
+func (t *TLS) NotAfter() time.Time {
 	cert, _ := t.current()
 	return cert.Leaf.NotAfter
 }

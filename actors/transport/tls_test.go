@@ -17,9 +17,9 @@ import (
 	"github.com/troupedb/troupe/actors/auth"
 )
 
-func authority(t testing.TB, name string) Pair {
+func authority(t testing.TB, name string) KeyPair {
 	t.Helper()
-	ca, err := MakeAuthority(name)
+	ca, err := NewAuthority(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,9 +27,9 @@ func authority(t testing.TB, name string) Pair {
 }
 
 // files writes a node's files, of a certificate by one authority that trusts another.
-func files(t testing.TB, dir string, by, trusted Pair, hosts ...string) [3]string {
+func files(t testing.TB, dir string, by, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
-	pair, err := MakeCertificate(by, hosts...)
+	pair, err := NewCertificate(by, hosts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func load(t testing.TB, names [3]string) *TLS {
 	return loaded
 }
 
-func secure(t testing.TB, name string, by, trusted Pair, hosts ...string) *node {
+func secure(t testing.TB, name string, by, trusted KeyPair, hosts ...string) *node {
 	t.Helper()
 	certificate := load(t, files(t, t.TempDir(), by, trusted, hosts...))
 	return start(t, name, func(c *Config) { c.TLS = certificate })
@@ -156,21 +156,21 @@ func handshake(t testing.TB, server, client *tls.Config) error {
 func TestStreamConfigs(t *testing.T) {
 	ours := authority(t, "ours")
 	names := files(t, t.TempDir(), ours, ours, "127.0.0.1", "localhost")
-	one := load(t, names)
-	if err := handshake(t, one.ServerConfig(), one.ClientConfig("localhost")); err != nil {
+	request := load(t, names)
+	if err := handshake(t, request.ServerConfig(), request.ClientConfig("localhost")); err != nil {
 		t.Error(err)
 	}
-	if handshake(t, one.ServerConfig(), one.ClientConfig("other")) == nil {
+	if handshake(t, request.ServerConfig(), request.ClientConfig("other")) == nil {
 		t.Error("a certificate for another host is accepted")
 	}
-	nobody := one.ClientConfig("localhost")
+	nobody := request.ClientConfig("localhost")
 	nobody.GetClientCertificate = nil
-	if handshake(t, one.ServerConfig(), nobody) == nil {
+	if handshake(t, request.ServerConfig(), nobody) == nil {
 		t.Error("a client without a certificate is accepted")
 	}
-	old := one.ClientConfig("localhost")
+	old := request.ClientConfig("localhost")
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	if handshake(t, one.ServerConfig(), old) == nil {
+	if handshake(t, request.ServerConfig(), old) == nil {
 		t.Error("TLS 1.2 is accepted")
 	}
 }
@@ -179,8 +179,8 @@ func TestStreamConfigs(t *testing.T) {
 func TestFilesAreReadAgain(t *testing.T) {
 	ours, theirs := authority(t, "ours"), authority(t, "theirs")
 	dir := t.TempDir()
-	one := load(t, files(t, dir, ours, ours, "localhost"))
-	server := one.ServerConfig()
+	request := load(t, files(t, dir, ours, ours, "localhost"))
+	server := request.ServerConfig()
 	stranger := load(t, files(t, t.TempDir(), theirs, theirs, "localhost"))
 	if handshake(t, server, stranger.ClientConfig("localhost")) == nil {
 		t.Fatal("a stranger is accepted")
@@ -197,7 +197,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	if err := handshake(t, server, stranger.ClientConfig("localhost")); err != nil {
 		t.Errorf("after the change: %v", err)
 	}
-	if err := handshake(t, stranger.ServerConfig(), one.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, stranger.ServerConfig(), request.ClientConfig("localhost")); err != nil {
 		t.Errorf("the other way: %v", err)
 	}
 	names := files(t, dir, ours, ours, "localhost")
@@ -230,7 +230,7 @@ func TestLoadRefuses(t *testing.T) {
 
 func TestMakeCertificate(t *testing.T) {
 	ca := authority(t, "ours")
-	pair, err := MakeCertificate(ca, "node.example", "192.0.2.7", "::1")
+	pair, err := NewCertificate(ca, "node.example", "192.0.2.7", "::1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,13 +248,13 @@ func TestMakeCertificate(t *testing.T) {
 			}
 		}
 	}
-	if _, err := MakeCertificate(pair, "node.example"); err == nil {
+	if _, err := NewCertificate(pair, "node.example"); err == nil {
 		t.Error("a node signs certificates")
 	}
-	if _, err := MakeCertificate(ca); err == nil {
+	if _, err := NewCertificate(ca); err == nil {
 		t.Error("a certificate for nobody")
 	}
-	if _, err := MakeCertificate(Pair{}, "node.example"); err == nil {
+	if _, err := NewCertificate(KeyPair{}, "node.example"); err == nil {
 		t.Error("an authority of nothing")
 	}
 }

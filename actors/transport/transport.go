@@ -76,28 +76,28 @@ type Transport struct {
 	port    int
 	system  *actor.ActorSystem
 	remote  *remote.Remote
-	gate    *gate
+	guard   *connGuard
 	control *actor.PID
 
 	ctx    context.Context // ends with Stop
 	cancel context.CancelFunc
 	// stopping is held for reading while Proto.Actor is given a message: its remote
 	// panics if it is used after it was stopped.
-	stopping sync.RWMutex
-	stopped  bool
-	done     chan struct{} // closed when Stop has ended
-	running  sync.WaitGroup
-	slots    chan struct{} // one for each request that may be answered at a time
+	stopping     sync.RWMutex
+	stopped      bool
+	done         chan struct{} // closed when Stop has ended
+	running      sync.WaitGroup
+	handlerSlots chan struct{} // one for each request that may be answered at a time
 
 	peers                    peers
-	calls                    calls
+	requests                 pendingRequests
 	handlers                 handlers
-	senders                  senders // the control actor's own
+	replayFilter             replayFilter // the control actor's own
 	inbox                    inbox
 	sequence                 atomic.Uint64
 	refused, dropped, panics atomic.Uint64
-	reported                 atomic.Int64 // when a refusal was logged last
-	epoch                    time.Time    // reported counts from it
+	lastRefusalLog           atomic.Int64 // when a refusal was logged last
+	startedAt                time.Time    // reported counts from it
 }
 
 // Start opens the port. Messages of kinds without a handler are refused. Start sets the address of the actor
@@ -133,20 +133,20 @@ func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 func newTransport(system *actor.ActorSystem, config Config, host string, port int) *Transport {
 	t := &Transport{
 		config: config, addr: net.JoinHostPort(host, strconv.Itoa(port)), port: port, system: system,
-		done:  make(chan struct{}),
-		slots: make(chan struct{}, MaxRunning),
-		epoch: time.Now(),
+		done:         make(chan struct{}),
+		handlerSlots: make(chan struct{}, MaxRunning),
+		startedAt:    time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.gate = newGate(config.TLS, &auth.Server{Secret: config.Secret, Purpose: auth.Control, IsRecipient: t.isOwnAddr},
+	t.guard = newConnGuard(config.TLS, &auth.Server{Secret: config.Secret, Purpose: auth.Control, IsRecipient: t.isOwnAddr},
 		t.refuse)
 	t.peers.known = map[string]*peer{}
-	t.calls.open = map[uint64]*call{}
+	t.requests.byID = map[uint64]*pendingRequest{}
 	// A transport that takes the place of another goes on where time is, so that
 	// what it sends is never taken for copies.
-	t.sequence.Store(uint64(t.epoch.UnixNano()))
-	t.calls.next = uint64(t.epoch.UnixNano())
-	t.reported.Store(-int64(reportEvery))
+	t.sequence.Store(uint64(t.startedAt.UnixNano()))
+	t.requests.next = uint64(t.startedAt.UnixNano())
+	t.lastRefusalLog.Store(-int64(refusalLogInterval))
 	return t
 }
 
@@ -182,7 +182,7 @@ func (t *Transport) start() (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			t.cancel()
-			err = failure(r)
+			err = panicError(r)
 		}
 	}()
 	bind := t.config.Bind
@@ -201,14 +201,14 @@ func (t *Transport) start() (err error) {
 	t.remote = r
 	props := actor.PropsFromFunc(t.receive, actor.WithMailbox(actor.Unbounded(&t.inbox)), system.AlwaysRestart())
 	if t.control, err = t.system.Root.SpawnNamed(props, controlName); err != nil {
-		t.shut()
+		t.shutdown()
 	}
 	return err
 }
 
 // failure is what Proto.Actor panicked with, which wraps no cause: that the port is
 // taken is all that somebody can do something about.
-func failure(panicked any) error {
+func panicError(panicked any) error {
 	text := fmt.Sprint(panicked)
 	if taken := syscall.EADDRINUSE; strings.HasSuffix(text, taken.Error()) {
 		return fmt.Errorf("%s%w", strings.TrimSuffix(text, taken.Error()), taken)
@@ -240,7 +240,7 @@ func (t *Transport) Stop() {
 	t.stopped = true
 	t.stopping.Unlock()
 	if first {
-		t.shut()
+		t.shutdown()
 		close(t.done)
 	}
 	<-t.done
@@ -249,10 +249,10 @@ func (t *Transport) Stop() {
 // shut ends what start has started. Proto.Actor's own graceful shutdown is not
 // asked: it may send on a closed channel and waits ten seconds for streams that
 // never end.
-func (t *Transport) shut() {
+func (t *Transport) shutdown() {
 	t.cancel()
-	t.calls.fail(nil, ErrStopped)
-	t.gate.close()
+	t.requests.fail(nil, ErrStopped)
+	t.guard.close()
 	t.remote.Shutdown(false)
 	for _, id := range []string{controlName, "activator", "EndpointSupervisor"} {
 		if _, alive := t.system.ProcessRegistry.GetLocal(id); alive {
@@ -268,9 +268,9 @@ func (t *Transport) refuse(what, from string, err error) {
 		return // connections that end with the port
 	}
 	total := t.refused.Add(1)
-	now := int64(time.Since(t.epoch))
-	last := t.reported.Load()
-	if now-last >= int64(reportEvery) && t.reported.CompareAndSwap(last, now) {
+	now := int64(time.Since(t.startedAt))
+	last := t.lastRefusalLog.Load()
+	if now-last >= int64(refusalLogInterval) && t.lastRefusalLog.CompareAndSwap(last, now) {
 		t.config.Logger.Warn("refused on the port of control messages",
 			"what", what, "from", from, "why", err, "refused so far", total)
 	}

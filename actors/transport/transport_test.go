@@ -214,15 +214,15 @@ func TestRequests(t *testing.T) {
 			t.Errorf("%q is an address", addr)
 		}
 	}
-	if a.calls.count() != 0 {
-		t.Errorf("%d requests are still open", a.calls.count())
+	if a.requests.count() != 0 {
+		t.Errorf("%d requests are still open", a.requests.count())
 	}
 }
 
-func (c *calls) count() int {
+func (c *pendingRequests) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.open)
+	return len(c.byID)
 }
 
 func TestTooManyRequests(t *testing.T) {
@@ -333,7 +333,7 @@ func TestMarkDown(t *testing.T) {
 		_, err := a.Request(within(t), b.Addr(), kindHang, nil)
 		pending <- err
 	}()
-	eventually(t, "the request is under way", func() bool { return a.calls.count() == 1 && len(b.slots) == 1 })
+	eventually(t, "the request is under way", func() bool { return a.requests.count() == 1 && len(b.handlerSlots) == 1 })
 	a.MarkDown(b.Addr())
 	if err := <-pending; !errors.Is(err, ErrDown) && !errors.Is(err, ErrUnreachable) {
 		t.Errorf("the pending request: %v", err)
@@ -599,7 +599,7 @@ func TestStopLeavesNothing(t *testing.T) {
 			_, err := a.Request(context.Background(), b.Addr(), kindHang, nil)
 			pending <- err
 		}()
-		eventually(t, "the request is under way", func() bool { return len(b.slots) == 1 })
+		eventually(t, "the request is under way", func() bool { return len(b.handlerSlots) == 1 })
 		a.Stop()
 		if err := <-pending; !errors.Is(err, ErrStopped) {
 			t.Errorf("the pending request: %v", err)
@@ -622,12 +622,12 @@ func TestStopLeavesNothing(t *testing.T) {
 }
 
 func BenchmarkRequest(b *testing.B) {
-	one, two := start(b, "a", nil), start(b, "b", nil)
-	one.echo(b, two.Addr())
+	request, two := start(b, "a", nil), start(b, "b", nil)
+	request.echo(b, two.Addr())
 	payload := make([]byte, 128)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := one.Request(context.Background(), two.Addr(), kindEcho, payload); err != nil {
+		if _, err := request.Request(context.Background(), two.Addr(), kindEcho, payload); err != nil {
 			b.Fatal(err)
 		}
 	}

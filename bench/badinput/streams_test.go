@@ -194,7 +194,7 @@ func (a *attacker) ended(b []byte) {
 
 // own returns a key of the node under attack, and its shard's epoch.
 func (s *streams) own(which int) (key string, epoch uint64) {
-	slots := directory.Even(len(s.status.Shards))
+	slots := directory.EvenSlots(len(s.status.Shards))
 	for i := 0; ; i++ {
 		key = fmt.Sprintf("k%d.%d", which, i)
 		if sh := s.status.Shards[slots.Shard(slot.Of([]byte(key)))]; sh.Primary == s.status.Self {

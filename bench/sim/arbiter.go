@@ -26,11 +26,11 @@ func (a *arbiter) bootstrap() {
 	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Abilities: directory.Abilities{Disk: n.p.dataDirID()}})
+		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Capabilities: directory.Capabilities{DiskID: n.p.dataDirID()}})
 		a.acked[n.number], a.run[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.topo.Assignments {
-		a.topo.Assignments[i] = directory.Assignment{Primary: directory.Number(1 + i%a.w.o.Nodes), Epoch: 1, Since: 1}
+		a.topo.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1}
 	}
 	if a.w.o.Whole {
 		a.real = newAgreement(a.w)
@@ -57,7 +57,7 @@ func (a *arbiter) nextIncarnation() directory.IncarnationID {
 }
 
 // copyFor returns the directory as a node gets it.
-func (a *arbiter) copyFor(n directory.Number) *directory.Topology {
+func (a *arbiter) copyFor(n directory.MemberNumber) *directory.Topology {
 	d := a.topo
 	d.Self, d.Members, d.Assignments = n, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	return &d
@@ -133,7 +133,7 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 		a.failOver(m) // whose last process has ended
 	}
 	a.w.trace("node %d joins again", p.number)
-	if m.Disk != 0 {
+	if m.DiskID != 0 {
 		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
 	m.IncarnationID = a.nextIncarnation()
@@ -142,12 +142,12 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 	a.acked[p.number] = a.w.now
 	for i := range a.topo.Assignments {
 		assigned := &a.topo.Assignments[i]
-		if assigned.Primary == p.number || assigned.To == p.number {
-			assigned.To, assigned.MoveID = 0, 0
+		if assigned.Primary == p.number || assigned.MoveTarget == p.number {
+			assigned.MoveTarget, assigned.MoveID = 0, 0
 		}
 		if assigned.Primary == p.number {
 			if assigned.Epoch++; !p.has(i, assigned) {
-				assigned.Since, assigned.Brought, assigned.LostAt, assigned.PromotedFrom = assigned.Epoch, 0, a.w.now, 0
+				assigned.SinceEpoch, assigned.SourceMoveID, assigned.LostAt, assigned.PromotedFrom = assigned.Epoch, 0, a.w.now, 0
 			}
 		}
 	}
@@ -181,7 +181,7 @@ func (a *arbiter) tick() {
 // incarnation.
 func (a *arbiter) unsettled() bool {
 	for i := range a.topo.Assignments {
-		if a.topo.Assignments[i].To != 0 {
+		if a.topo.Assignments[i].MoveTarget != 0 {
 			return true
 		}
 	}
@@ -199,7 +199,7 @@ func (a *arbiter) move() {
 	to := a.w.someNode().number
 	assigned := &a.topo.Assignments[i]
 	from := a.topo.Member(assigned.Primary)
-	if a.exchange != nil || to == assigned.Primary || assigned.To != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
+	if a.exchange != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
 	if a.w.o.Faults.Second > 0 && a.real.state.MoveReducesReplication(a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
@@ -211,7 +211,7 @@ func (a *arbiter) move() {
 	}
 	a.w.Stats.Moves++
 	a.moves++
-	assigned.To, assigned.MoveID = to, a.moves
+	assigned.MoveTarget, assigned.MoveID = to, a.moves
 	a.changed()
 }
 
@@ -230,16 +230,16 @@ func (a *arbiter) end(p *process, m *move, commit bool) {
 // endMove is the switch to the target of a move, or gives the move up.
 func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
 	assigned := &a.topo.Assignments[shard]
-	if assigned.To == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.To).State == directory.Down {
+	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == directory.Down {
 		return false
 	}
 	if commit {
 		a.w.Stats.Moved++
-		assigned.Primary = assigned.To
+		assigned.Primary = assigned.MoveTarget
 		assigned.Epoch++
-		assigned.Since, assigned.Brought, assigned.PromotedFrom = assigned.Epoch, move, 0
+		assigned.SinceEpoch, assigned.SourceMoveID, assigned.PromotedFrom = assigned.Epoch, move, 0
 	}
-	assigned.To, assigned.MoveID = 0, 0
+	assigned.MoveTarget, assigned.MoveID = 0, 0
 	a.changed()
 	return true
 }

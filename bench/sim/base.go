@@ -148,7 +148,7 @@ type links struct{ p *process }
 
 // Order implements coordinator.Peers and coordinator.Driver: the order travels as bytes, and
 // what is known at once comes back.
-func (l links) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+func (l links) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
 	p := l.p
 	s := p.connTo(to)
 	if s == nil || p.dead {
@@ -213,7 +213,7 @@ func spoil(o *engine.SagaRequest) {
 }
 
 // Answer implements coordinator.Peers.
-func (l links) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
+func (l links) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
@@ -234,16 +234,16 @@ func (p *process) handleResponse(b []byte) {
 }
 
 // RemoveWaiter implements coordinator.Peers.
-func (l links) RemoveWaiter(to directory.Number, shard, db int, key []byte, id engine.SagaID) bool {
+func (l links) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
 	return l.at(to, shard, db, key, func(e *engine.Engine, k *keyspace.Key) { e.RemoveSagaWaiter(k, id) })
 }
 
 // Unwatch implements coordinator.Peers.
-func (l links) Unwatch(to directory.Number, shard, db int, key []byte) bool {
+func (l links) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
 	return l.at(to, shard, db, key, (*engine.Engine).Unwatch)
 }
 
-func (l links) at(to directory.Number, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
+func (l links) at(to directory.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
@@ -261,10 +261,10 @@ func (l links) at(to directory.Number, shard, db int, key []byte, f func(*engine
 }
 
 // Suspected implements coordinator.Peers.
-func (l links) Suspected(to directory.Number) bool { return l.p.suspected[to] }
+func (l links) Suspected(to directory.MemberNumber) bool { return l.p.suspected[to] }
 
 // Reachable implements coordinator.Peers.
-func (l links) Reachable(to directory.Number) bool { return l.p.connTo(to) != nil }
+func (l links) Reachable(to directory.MemberNumber) bool { return l.p.connTo(to) != nil }
 
 // Post implements coordinator.Driver.
 func (l links) Post(f func()) { l.p.after(l.p.w.delay(), func() { l.p.turn(f) }) }

@@ -81,7 +81,7 @@ func (c *client) blockTime() int64 {
 // remote tells whether one of the keys is on another node.
 func (p *process) remote(keys [][]byte) bool {
 	d := p.env.Topology.Load()
-	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.Mine(p.env.ShardOf(key)) })
+	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.IsLocal(p.env.ShardOf(key)) })
 }
 
 // resumed returns the op that serves a blocked one.

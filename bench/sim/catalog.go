@@ -50,11 +50,11 @@ const (
 // describe returns what a process says of itself.
 func (p *process) describe() catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Abilities: directory.Abilities{Disk: p.dataDirID()},
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Capabilities: directory.Capabilities{DiskID: p.dataDirID()},
 	}}
 }
 
-func memberID(n directory.Number) string { return fmt.Sprintf("%040x", int(n)) }
+func memberID(n directory.MemberNumber) string { return fmt.Sprintf("%040x", int(n)) }
 
 // newAgreement returns the catalog of a cluster of all nodes, with the shards spread evenly.
 func newAgreement(w *World) *agreement {
@@ -67,7 +67,7 @@ func newAgreement(w *World) *agreement {
 		carryOut(catalog.NewJoin(n.p.describe(), nil, w.now))
 	}
 	for i := range w.o.Setup.shards {
-		if to := directory.Number(1 + i%w.o.Nodes); to != 1 {
+		if to := directory.MemberNumber(1 + i%w.o.Nodes); to != 1 {
 			carryOut(catalog.NewMoveCommit(i, carryOut(catalog.NewMoveBegin(i, 1, memberID(to))).Move))
 		}
 	}
@@ -90,7 +90,7 @@ func (c *agreement) publish() {
 }
 
 // known returns a member as a process knows it.
-func (c *agreement) known(p *process, n directory.Number) *catalog.Member {
+func (c *agreement) known(p *process, n directory.MemberNumber) *catalog.Member {
 	return &c.members[p.env.Topology.Load().Epoch][n-1]
 }
 
@@ -241,7 +241,7 @@ func (c *agreement) join(p *process) {
 	e.GetJoin().Ended = p.lastEnded()
 	for i := range w.o.Setup.shards {
 		if kept, ok := p.kept[i]; ok {
-			catalog.Keep(e, []directory.Kept{{Shard: i, Epoch: kept.Epoch, Move: kept.Move}})
+			catalog.Keep(e, []directory.StoredShard{{Shard: i, Epoch: kept.Epoch, MoveID: kept.Move}})
 		}
 	}
 	catalog.RestartInfo{Boot: n.boot, Rewound: n.rewound}.AddTo(e)

@@ -76,18 +76,18 @@ func (a *arbiter) failOver(m *directory.Member) {
 	was.forget(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.topo.Assignments {
 		s := &a.topo.Assignments[i]
-		if s.Primary == m.Number || s.To == m.Number {
-			s.To, s.MoveID = 0, 0
+		if s.Primary == m.Number || s.MoveTarget == m.Number {
+			s.MoveTarget, s.MoveID = 0, 0
 		}
 		if s.Primary == m.Number {
 			s.Primary, s.PromotedFrom = heir.Number, m.IncarnationID
 			s.Epoch++
 		}
 	}
-	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: heir.Number, As: m.IncarnationID, Log: m.IncarnationID}}
+	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: heir.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
 	for _, f := range a.topo.PreviousIncarnations {
 		if f.Member == m.Number {
-			f.Member, f.Log = heir.Number, m.IncarnationID
+			f.Member, f.SourceLog = heir.Number, m.IncarnationID
 		}
 		former = append(former, f)
 	}
@@ -132,7 +132,7 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 		return nil
 	}
 	for i, a := range p.env.Topology.Load().Assignments {
-		if kept, ok := found.Shards[i]; ok && a.HandedOver() { // it was taken out of the copy
+		if kept, ok := found.Shards[i]; ok && a.FromSwitchover() { // it was taken out of the copy
 			kept.KS.Close()
 			delete(found.Shards, i)
 		}
@@ -157,8 +157,8 @@ func (s *shardNode) openPromoted(assigned *directory.Assignment) bool {
 	p := s.p
 	kept := p.recoveredState(assigned.PromotedFrom).Take(s.index)
 	defer kept.Past.Came(s.index)
-	if kept.Data == nil || !assigned.IsIn(kept.Kept) {
-		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, kept.Kept)
+	if kept.Data == nil || !assigned.Matches(kept.StoredShard) {
+		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, kept.StoredShard)
 		return false
 	}
 	s.adopt(assigned, kept.Data)

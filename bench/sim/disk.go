@@ -179,16 +179,16 @@ func (s *storage) dataDirID() uint64 {
 // has tells whether the disk has the data of a shard.
 func (s *storage) has(shard int, assigned *directory.Assignment) bool {
 	kept, ok := s.kept[shard]
-	return ok && assigned.IsIn(directory.Kept{Shard: shard, Epoch: kept.Epoch, Move: kept.Move})
+	return ok && assigned.Matches(directory.StoredShard{Shard: shard, Epoch: kept.Epoch, MoveID: kept.Move})
 }
 
 // revive opens a shard with what an earlier process had, if that is its data; false: it is not.
 func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	p := s.p
-	if assigned.HandedOver() && p.w.o.Whole {
+	if assigned.FromSwitchover() && p.w.o.Whole {
 		return s.openAfterSwitchover(assigned)
 	}
-	if assigned.HandedOver() {
+	if assigned.FromSwitchover() {
 		return s.takeHanded(assigned)
 	}
 	if assigned.PromotedFrom != 0 {

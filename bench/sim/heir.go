@@ -33,8 +33,8 @@ func (p *process) promoteAll(before, d *directory.Topology, then func()) {
 			p.applySwitchovers(before, d)
 		}
 		for _, f := range d.PreviousIncarnations {
-			if f.Member == p.number && f.Log != 0 && !p.dead {
-				p.recoveredState(f.Log)
+			if f.Member == p.number && f.SourceLog != 0 && !p.dead {
+				p.recoveredState(f.SourceLog)
 			}
 		}
 	})
@@ -71,7 +71,7 @@ func (p *process) stepDown() {
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
 	for of, was := range p.w.arbiter.run { // the order has no effect
-		if r := p.replicas[was]; r != nil && !r.ended && d.Gone(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
+		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
 			r.end().Close()
 		}
 	}
@@ -262,14 +262,14 @@ func (h holder) End() { h.l.broken = true }
 func (w *World) checkSurvivors() {
 	d := &w.arbiter.topo
 	for i, a := range d.Assignments {
-		for _, h := range a.Holders {
+		for _, h := range a.SurvivingReplicas {
 			at := w.arbiter.run[h]
 			if at == nil || at.dead {
 				continue
 			}
 			in := func(of directory.IncarnationID) bool {
 				r := at.replicas[w.arbiter.run[of]]
-				return r != nil && !r.ended && (r.busy() || a.IsIn(r.standby.Kept(i)))
+				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Kept(i)))
 			}
 			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)

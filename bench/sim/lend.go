@@ -36,7 +36,7 @@ type switchoverState struct {
 // gift is an exchange of roles, at the process that gives.
 type switchover struct {
 	to             *replicaSender
-	shards         []directory.Kept
+	shards         []directory.StoredShard
 	lent           bool
 	step           int
 	until          int64  // when the step is given up, or repeated
@@ -71,16 +71,16 @@ func (p *process) tickGracefulRestart() {
 		p.switchover.tick(p)
 	case p.restsSince == 0:
 		p.switchBack()
-	case over && !d.Me().Restarting:
+	case over && !d.LocalMember().Restarting:
 		p.restsSince = 0
-	case over || !d.Me().Restarting:
+	case over || !d.LocalMember().Restarting:
 		if w.now >= p.askAt {
 			p.askAt = w.now + askAgain
 			c.propose(p, catalog.NewGracefulRestart(c.known(p, p.number), over, p.clock()), nil)
 		}
 	case c.leader.p == p && w.o.Nodes > 2:
 	case len(own) > 0:
-		if i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.inSync && d.Member(o.at.Member).Takes() }); i >= 0 {
+		if i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.inSync && d.Member(o.at.Member).AcceptsShards() }); i >= 0 {
 			p.partners[i].startSwitchover(own, true)
 		}
 	case p.mayStop() && w.calm:
@@ -92,23 +92,23 @@ func (p *process) tickGracefulRestart() {
 
 // spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
 func (p *process) mayStop() bool {
-	return p.w.arbiter.topo.Survives(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
+	return p.w.arbiter.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
 		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
 	})
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: this node's own.
-func lentBy(d *directory.Topology, preferred directory.Number) (all []directory.Kept) {
+func lentBy(d *directory.Topology, preferred directory.MemberNumber) (all []directory.StoredShard) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary == preferred {
-			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
+			all = append(all, directory.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
 	return all
 }
 
 // tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
-func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
+func (p *process) updatePreferredPrimaries(wanted []directory.MemberNumber) {
 	d := p.env.Topology.Load()
 	for _, m := range d.Members {
 		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
@@ -125,7 +125,7 @@ func (p *process) updatePreferredPrimaries(wanted []directory.Number) {
 
 // gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
 func (o *replicaSender) gets(a *directory.Assignment) bool {
-	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.Bare) && !o.guest
+	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !o.guest
 }
 
 // giveBack gives shards back to a member that has lent them, once it has copies of them.
@@ -141,12 +141,12 @@ func (p *process) switchBack() {
 }
 
 // has tells whether these epochs are those of the shards.
-func has(epochs map[int]uint64, shards []directory.Kept) bool {
-	return !slices.ContainsFunc(shards, func(k directory.Kept) bool { return epochs[k.Shard] != k.Epoch })
+func has(epochs map[int]uint64, shards []directory.StoredShard) bool {
+	return !slices.ContainsFunc(shards, func(k directory.StoredShard) bool { return epochs[k.Shard] != k.Epoch })
 }
 
 // give begins an exchange of roles.
-func (o *replicaSender) startSwitchover(shards []directory.Kept, lent bool) {
+func (o *replicaSender) startSwitchover(shards []directory.StoredShard, lent bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
 	p.switchover = &switchover{to: o, shards: shards, lent: lent, until: w.now + switchoverTimeout}
@@ -179,8 +179,10 @@ func (g *switchover) each(p *process, f func(*engine.Engine)) {
 // tick does the next step of the exchange.
 func (g *switchover) tick(p *process) {
 	w, c, d := p.w, p.w.arbiter.real, p.env.Topology.Load()
-	moved := func(k directory.Kept) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
-	unsealed := func(k directory.Kept) bool { return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed() }
+	moved := func(k directory.StoredShard) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
+	unsealed := func(k directory.StoredShard) bool {
+		return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed()
+	}
 	switch {
 	case slices.ContainsFunc(g.shards, moved), g.over != 0 && d.Epoch >= g.over, g.step < proposing && (w.now > g.until || g.to.leaves):
 		if p.switchover = nil; g.step == recalling {
@@ -226,8 +228,8 @@ func (g *switchover) tick(p *process) {
 func (p *process) applySwitchovers(before, d *directory.Topology) {
 	for i, a := range d.Assignments {
 		switch {
-		case !a.HandedOver() || before.Assignments[i].Epoch == a.Epoch:
-		case a.PromotedFrom == d.Me().IncarnationID && before.Mine(i):
+		case !a.FromSwitchover() || before.Assignments[i].Epoch == a.Epoch:
+		case a.PromotedFrom == d.LocalMember().IncarnationID && before.IsLocal(i):
 			s := p.shard(i)
 			s.engine.Close()
 			if ks := s.engine.DetachKeyspace(); ks != nil {
@@ -290,7 +292,7 @@ func (l *switchoverState) free() {
 func awaits(p, from *process) bool {
 	known := p.env.Topology.Load().Assignments
 	for i, a := range p.w.arbiter.topo.Assignments {
-		if a.HandedOver() && a.Primary == p.number && p.w.arbiter.run[a.PromotedFrom] == from && (known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
+		if a.FromSwitchover() && a.Primary == p.number && p.w.arbiter.run[a.PromotedFrom] == from && (known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
 			return true
 		}
 	}

@@ -252,6 +252,6 @@ func (w *World) fullyReplicated() bool {
 		}
 	}
 	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool {
-		return a.Bare && a.PromotedFrom != 0 || a.PreferredPrimary != 0
+		return a.UnderReplicated && a.PromotedFrom != 0 || a.PreferredPrimary != 0
 	})
 }

@@ -10,7 +10,7 @@ import (
 type move struct {
 	id     uint64
 	shard  int
-	to     directory.Number
+	to     directory.MemberNumber
 	since  int64
 	sent   bool // the data is at the target
 	asked  bool // the catalog was asked to commit: only it knows how the move ends
@@ -34,7 +34,7 @@ func (p *process) moving() bool {
 
 // followMove begins or ends the move of a shard as the directory says.
 func (p *process) followMove(i int, assigned *directory.Assignment) {
-	if m := p.moves[i]; m != nil && (assigned.To == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
+	if m := p.moves[i]; m != nil && (assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
 		if s := p.shards[i]; assigned.Primary == p.number && !s.engine.Closed() {
 			p.w.trace("node %d keeps shard %d", p.number, i)
@@ -46,8 +46,8 @@ func (p *process) followMove(i int, assigned *directory.Assignment) {
 		s.engine.AbortImport()
 		s.brought = 0
 	}
-	if assigned.Primary == p.number && assigned.To != 0 && p.moves[i] == nil {
-		p.moves[i] = &move{id: assigned.MoveID, shard: i, to: assigned.To, since: p.w.now}
+	if assigned.Primary == p.number && assigned.MoveTarget != 0 && p.moves[i] == nil {
+		p.moves[i] = &move{id: assigned.MoveID, shard: i, to: assigned.MoveTarget, since: p.w.now}
 	}
 }
 

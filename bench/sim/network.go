@@ -14,19 +14,19 @@ type network struct {
 	cuts [][]int // by sender and receiver: how many cuts are in the way
 }
 
-func (n *network) cut(from, to directory.Number) bool {
+func (n *network) cut(from, to directory.MemberNumber) bool {
 	return n.cuts != nil && n.cuts[from][to] > 0
 }
 
 // send brings a message to a process, perhaps. What is under way when a link is cut
 // is lost, or comes late, as TCP would have it.
-func (n *network) send(from, to directory.Number, deliver func()) {
+func (n *network) send(from, to directory.MemberNumber, deliver func()) {
 	w := n.w
 	w.Stats.Messages++
 	if from != 0 && to != 0 && from != to {
 		if w.crossed++; w.crossed == w.o.CutAt {
 			w.Stats.Cuts++
-			n.sever([][2]directory.Number{{from, to}, {to, from}}, w.cutDuration())
+			n.sever([][2]directory.MemberNumber{{from, to}, {to, from}}, w.cutDuration())
 		}
 	}
 	copies := 1
@@ -49,7 +49,7 @@ func (n *network) send(from, to directory.Number, deliver func()) {
 	}
 }
 
-func (n *network) arrive(from, to directory.Number, deliver func()) {
+func (n *network) arrive(from, to directory.MemberNumber, deliver func()) {
 	switch {
 	case !n.cut(from, to):
 		deliver()
@@ -59,7 +59,7 @@ func (n *network) arrive(from, to directory.Number, deliver func()) {
 }
 
 // sever cuts directed links for a while.
-func (n *network) sever(links [][2]directory.Number, ms int64) {
+func (n *network) sever(links [][2]directory.MemberNumber, ms int64) {
 	if n.cuts == nil {
 		n.cuts = make([][]int, len(n.w.nodes))
 		for i := range n.cuts {
@@ -82,7 +82,7 @@ func (n *network) sever(links [][2]directory.Number, ms int64) {
 }
 
 // notice has a node find out that its stream to another is broken, if it still is.
-func (n *network) notice(at, about directory.Number) {
+func (n *network) notice(at, about directory.MemberNumber) {
 	if at == 0 || about == 0 {
 		return
 	}
@@ -175,7 +175,7 @@ func (n *network) severed() bool {
 }
 
 // oneWay tells that links are cut in one direction only.
-func (n *network) oneWay(links [][2]directory.Number) bool {
+func (n *network) oneWay(links [][2]directory.MemberNumber) bool {
 	for _, l := range links {
 		for _, o := range links {
 			if l[0] == o[1] && l[1] == o[0] {
@@ -216,26 +216,26 @@ func (n *node) mayFail() bool {
 
 // someLinks returns links to cut: one direction of one, all of a node in one
 // direction or in both, and perhaps its way to the arbiter too.
-func (w *World) someLinks() (links [][2]directory.Number) {
+func (w *World) someLinks() (links [][2]directory.MemberNumber) {
 	a := w.someNode().number
 	if w.rng.IntN(3) == 0 {
-		b := directory.Number(w.rng.IntN(w.o.Nodes + 1))
-		return [][2]directory.Number{{a, b}}
+		b := directory.MemberNumber(w.rng.IntN(w.o.Nodes + 1))
+		return [][2]directory.MemberNumber{{a, b}}
 	}
-	how, last := w.rng.IntN(3), directory.Number(w.o.Nodes)
-	for b := directory.Number(w.rng.IntN(2)); b <= last; b++ {
+	how, last := w.rng.IntN(3), directory.MemberNumber(w.o.Nodes)
+	for b := directory.MemberNumber(w.rng.IntN(2)); b <= last; b++ {
 		if b != a && how != 1 {
-			links = append(links, [2]directory.Number{a, b})
+			links = append(links, [2]directory.MemberNumber{a, b})
 		}
 		if b != a && how != 0 {
-			links = append(links, [2]directory.Number{b, a})
+			links = append(links, [2]directory.MemberNumber{b, a})
 		}
 	}
 	return links
 }
 
 // once brings a message that has no answer and must not come twice.
-func (n *network) once(from, to directory.Number, deliver func()) {
+func (n *network) once(from, to directory.MemberNumber, deliver func()) {
 	if n.w.chance(n.w.o.Faults.Drop) {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 // node is a machine: it outlives its processes, one after the other.
 type node struct {
 	w            *World
-	number       directory.Number
+	number       directory.MemberNumber
 	started      int64 // its last process
 	incarnations uint64
 	pausedUntil  int64
@@ -32,7 +32,7 @@ type node struct {
 type process struct {
 	w           *World
 	node        *node
-	number      directory.Number
+	number      directory.MemberNumber
 	incarnation uint64
 	dead        bool
 
@@ -239,14 +239,14 @@ func (p *process) renew(change func(*catalog.Lease)) {
 }
 
 // down tells whether a node is known not to answer.
-func (p *process) down(n directory.Number) bool {
+func (p *process) down(n directory.MemberNumber) bool {
 	m := p.env.Topology.Load().Member(n)
 	return m == nil || m.State == directory.Down || p.suspected[n]
 }
 
 // joined tells whether the cluster knows this process.
 func (p *process) joined() bool {
-	m := p.env.Topology.Load().Me()
+	m := p.env.Topology.Load().LocalMember()
 	return m != nil && m.Incarnation == p.incarnation
 }
 
@@ -276,7 +276,7 @@ func (p *process) follow(d *directory.Topology) {
 	}
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
 	if !p.joined() {
-		if me := before.Me(); p.w.o.Faults.Closing && me != nil && me.Incarnation == p.incarnation {
+		if me := before.LocalMember(); p.w.o.Faults.Closing && me != nil && me.Incarnation == p.incarnation {
 			p.stepDown()
 		}
 		applied()
@@ -328,7 +328,7 @@ type peerConn struct {
 }
 
 // stream returns what leads to a node just now, nil if there is nothing.
-func (p *process) connTo(to directory.Number) *peerConn {
+func (p *process) connTo(to directory.MemberNumber) *peerConn {
 	if s := p.peers[to]; s != nil && !s.to.dead {
 		return s
 	}
@@ -336,7 +336,7 @@ func (p *process) connTo(to directory.Number) *peerConn {
 }
 
 // broken ends the stream to a node. What was asked of it has an unknown outcome.
-func (p *process) broken(to directory.Number, suspected bool) {
+func (p *process) broken(to directory.MemberNumber, suspected bool) {
 	s := p.peers[to]
 	if p.dead {
 		return
@@ -383,7 +383,7 @@ func (p *process) connect(to *process) {
 
 // dial tries to open a stream, again and again while the directory says that the node
 // is there.
-func (p *process) dial(to directory.Number) {
+func (p *process) dial(to directory.MemberNumber) {
 	p.after(p.w.between(5, 300), func() {
 		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p
 		if p.peers[to] != nil || m == nil || m.State == directory.Down {

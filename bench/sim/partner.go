@@ -106,7 +106,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 // tick does the next thing that the partner needs.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Topology.Load()
-	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.Bare })
+	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
 	switch {
 	case o.full() && p.w.chance(outgrows):
 		p.w.Stats.Outgrown++
@@ -118,7 +118,7 @@ func (o *replicaSender) tick() {
 		o.until = p.w.now + maxSilence
 		p.log.Pass()
 		o.ask(func(has map[int]uint64, arriving []int) {
-			if o.until = 0; !o.leaves && o.sync == nil && p.env.Topology.Load().Layout() == d.Layout() {
+			if o.until = 0; !o.leaves && o.sync == nil && p.env.Topology.Load().LayoutVersion() == d.LayoutVersion() {
 				o.heard(has, arriving)
 			}
 		})
@@ -130,15 +130,15 @@ func (o *replicaSender) tick() {
 // heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
 func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 	p, d := o.p, o.p.env.Topology.Load()
-	var all []directory.Kept
+	var all []directory.StoredShard
 	for i := range d.Assignments {
 		switch s := p.shard(i); {
-		case d.Mine(i) && !o.gets(&d.Assignments[i]), o.guest && !d.Mine(i):
-		case s.engine.Closed() && (d.Mine(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
+		case d.IsLocal(i) && !o.gets(&d.Assignments[i]), o.guest && !d.IsLocal(i):
+		case s.engine.Closed() && (d.IsLocal(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
 			return // it is about to come, and not wholly by the log
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
-			all = append(all, directory.Kept{Shard: i, Epoch: has[i]})
+			all = append(all, directory.StoredShard{Shard: i, Epoch: has[i]})
 		case o.full():
 			p.w.Stats.Cramped++
 			return
@@ -187,7 +187,7 @@ func (o *replicaSender) copyMore() {
 }
 
 // tell tells the catalog that the partner has these shards, which are all.
-func (o *replicaSender) tell(all []directory.Kept) {
+func (o *replicaSender) tell(all []directory.StoredShard) {
 	p, c := o.p, o.p.w.arbiter.real
 	me := c.known(p, p.number)
 	if o.until = p.w.now + askAgain; !o.inSync {
@@ -199,7 +199,7 @@ func (o *replicaSender) tell(all []directory.Kept) {
 	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
-	all = slices.DeleteFunc(all, func(k directory.Kept) bool {
+	all = slices.DeleteFunc(all, func(k directory.StoredShard) bool {
 		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
 	})
 	c.propose(p, catalog.NewCovered(me, all), nil)

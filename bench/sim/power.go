@@ -38,7 +38,7 @@ func (marked) RecoveryPointsEnabled() bool { return true }
 // Ready implements marks.Disk.
 func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
 	d := m.p.env.Topology.Load()
-	return m.p.joined() && d.Me().IncarnationID == process && d.Layout() == layout
+	return m.p.joined() && d.LocalMember().IncarnationID == process && d.LayoutVersion() == layout
 }
 
 // Keep implements marks.Disk.
@@ -61,7 +61,7 @@ func (c *agreement) startRecoveryPoint() {
 	w, d := c.w, &c.w.arbiter.topo
 	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
-	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, Layout: d.Layout()}
+	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, Layout: d.LayoutVersion()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
 		m.ask(marks.StepLook)
 	}

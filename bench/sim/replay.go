@@ -76,10 +76,10 @@ func newReference(w *World) (*reference, func()) {
 	if err != nil {
 		panic(err)
 	}
-	for !h.Mailbox.TryAcquire() { // the actor's own first message
+	for !h.Mailbox.TryLock() { // the actor's own first message
 	}
 	h.Mailbox.Unlock()
-	env := saga.NewEnv(s.table, directory.Even(1), []*shard.Handle{h}, programs.Commands())
+	env := saga.NewEnv(s.table, directory.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, ended: map[string]*process{}, moved: map[int]bool{}}
 	r.lost = map[*moment][]stored{}

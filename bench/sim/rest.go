@@ -104,7 +104,7 @@ func (x *exchange) commit() {
 		if epoch == 0 {
 			continue
 		}
-		a := directory.Assignment{Primary: x.to.number, Epoch: epoch + 1, Since: epoch + 1, PromotedFrom: m.IncarnationID}
+		a := directory.Assignment{Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID}
 		if x.lent {
 			a.PreferredPrimary = p.number
 			w.Stats.Lent++

@@ -129,10 +129,10 @@ func inRing(d *directory.Topology, m *directory.Member) bool {
 	}
 	wanted := placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	return m.InSync[d.ReplicationFactor-1].Member == 0 && len(wanted) == d.ReplicationFactor-1 &&
-		!slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.HasInSyncReplica(d.Member(n)) })
+		!slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) })
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
 func lacking(d *directory.Topology, at directory.Replica) bool {
-	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.In(at.IncarnationID) })
+	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
 }

@@ -39,12 +39,12 @@ func NewSetup(shards int) (*Setup, error) {
 	}
 	return &Setup{
 		shards: shards, table: table, handlers: engine.Handlers(table, engines), config: engine.DefaultConfig(),
-		slots: directory.Even(shards), programs: spanning, scripts: script.New(script.Options{}),
+		slots: directory.EvenSlots(shards), programs: spanning, scripts: script.New(script.Options{}),
 	}, nil
 }
 
 // newEnv returns the env of a new process, which knows no directory yet.
-func (s *Setup) newEnv(number directory.Number) *saga.Env {
+func (s *Setup) newEnv(number directory.MemberNumber) *saga.Env {
 	env := saga.NewEnv(s.table, s.slots, nil, s.programs)
 	env.Scripts = s.scripts
 	env.Config.Store(s.config)
@@ -111,7 +111,7 @@ const seedOfShards = 1
 
 // engine returns a shard that is elsewhere.
 func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
-	first, count := directory.Range(i, s.shards)
+	first, count := directory.SlotRange(i, s.shards)
 	return engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: seedOfShards, Handlers: s.handlers, Effects: silent{}, Config: s.config,
 		Recorder: shadow.New(shard.Makers(), func(how string) { panic(how) }), Changes: changes, Closed: true,

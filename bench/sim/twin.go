@@ -84,7 +84,7 @@ func (p *process) lastEnded() uint64 {
 }
 
 // succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
-func (w *World) checkSuccession(before *directory.Topology, n directory.Number) {
+func (w *World) checkSuccession(before *directory.Topology, n directory.MemberNumber) {
 	last := before.Member(n)
 	was := w.arbiter.run[last.IncarnationID]
 	if was == nil || was.dead || last.IncarnationID == w.arbiter.topo.Member(n).IncarnationID {

@@ -246,7 +246,7 @@ func NewWorld(o Options) *World {
 		w.ledger = newLedger(w)
 	}
 	for i := 1; i <= o.Nodes; i++ {
-		w.nodes[i] = &node{w: w, number: directory.Number(i), clocks: clocks{skew: w.skew()}, boot: 1}
+		w.nodes[i] = &node{w: w, number: directory.MemberNumber(i), clocks: clocks{skew: w.skew()}, boot: 1}
 		if o.Whole && o.Faults.Skew > 0 {
 			w.nodes[i].haste = w.between(-maxHaste, maxHaste)
 		}

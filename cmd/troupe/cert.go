@@ -115,7 +115,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 
 // authority is the secrets of a cluster.
 type authority struct {
-	nodes, clients transport.Pair
+	nodes, clients transport.KeyPair
 	secret         []byte
 }
 
@@ -137,8 +137,8 @@ func openAuthority(out string, create bool) (a authority, err error) {
 		return a, fmt.Errorf("%s is missing: put it back, or begin another cluster with another --out", dir)
 	}
 	a.secret = []byte(auth.Generate() + "\n")
-	if a.nodes, err = transport.MakeAuthority("Troupe nodes"); err == nil {
-		a.clients, err = transport.MakeAuthority("Troupe clients")
+	if a.nodes, err = transport.NewAuthority("Troupe nodes"); err == nil {
+		a.clients, err = transport.NewAuthority("Troupe clients")
 	}
 	for name, text := range files {
 		if err == nil {
@@ -149,8 +149,8 @@ func openAuthority(out string, create bool) (a authority, err error) {
 }
 
 // issue writes a certificate for names, its key, and further files into the folder of the first name.
-func issue(out string, by transport.Pair, names []string, files map[string][]byte) error {
-	pair, err := transport.MakeCertificate(by, names...)
+func issue(out string, by transport.KeyPair, names []string, files map[string][]byte) error {
+	pair, err := transport.NewCertificate(by, names...)
 	files[certFile], files[keyFile] = pair.Cert, pair.Key
 	for name, text := range files {
 		if err == nil {

@@ -271,7 +271,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	return state
 }
 
-func nameOf(st *session.ClusterStatus, number directory.Number) string {
+func nameOf(st *session.ClusterStatus, number directory.MemberNumber) string {
 	if number == 0 {
 		return "nobody"
 	}

@@ -26,17 +26,17 @@ func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // threeNodes is a cluster of which one node is down and one shard moves.
 func threeNodes() *session.ClusterStatus {
 	d := &directory.Topology{
-		Slots: directory.Even(4), Epoch: 40, ClusterID: testID(9), Cluster: "shop", Self: 1, Leader: 2,
-		Voters: []directory.Number{1, 2, 3},
+		Slots: directory.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
+		Voters: []directory.MemberNumber{1, 2, 3},
 		Assignments: []directory.Assignment{
-			{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, To: 1, MoveID: 8},
+			{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
 			{Primary: 3, Epoch: 4, LostAt: testTime - 180_000, LostKeys: 70},
 		},
 	}
 	for i := 1; i <= 3; i++ {
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
-			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Standing: directory.Standing{Since: testTime - 3_600_000},
+			Number: directory.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
+			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Status: directory.Status{Since: testTime - 3_600_000},
 		})
 	}
 	d.Members[1].State, d.Members[2].State = directory.Leaving, directory.Down
@@ -108,7 +108,7 @@ func TestStatusOfKept(t *testing.T) {
 func TestStatusOfCopies(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
-	st.Nodes[0].InSync, st.Nodes[1].Syncing = []directory.Number{2}, []directory.Number{1}
+	st.Nodes[0].InSync, st.Nodes[1].Syncing = []directory.MemberNumber{2}, []directory.MemberNumber{1}
 	st.Shards[1].Bare = true
 	st.Failovers = []session.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, Silent: 2600, Shards: 1},
@@ -143,10 +143,10 @@ func TestVerdict(t *testing.T) {
 		},
 		"This node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
 			all(st)
-			st.Judge(false, func(directory.Number) bool { return true })
+			st.Judge(false, func(directory.MemberNumber) bool { return true })
 		},
 		"2 of 4 shards do not answer.": func(st *session.ClusterStatus) { // before the catalog says so
-			st.Judge(true, func(n directory.Number) bool { return n == 2 })
+			st.Judge(true, func(n directory.MemberNumber) bool { return n == 2 })
 		},
 	} {
 		st := threeNodes()
@@ -160,7 +160,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestManyShardsShareLines(t *testing.T) {
-	st := session.StatusOf(directory.Single(directory.Even(1024)))
+	st := session.StatusOf(directory.SingleNode(directory.EvenSlots(1024)))
 	for i := range st.Shards {
 		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
 	}
@@ -218,10 +218,10 @@ func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	return &copied, nil
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note("rebalance") }
-func (f *fakeCluster) Drain(_ context.Context, n directory.Number) error {
+func (f *fakeCluster) Drain(_ context.Context, n directory.MemberNumber) error {
 	return f.note("drain %d", n)
 }
-func (f *fakeCluster) Remove(_ context.Context, n directory.Number) error {
+func (f *fakeCluster) Remove(_ context.Context, n directory.MemberNumber) error {
 	return f.note("forget %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error {
@@ -233,7 +233,7 @@ func (f *fakeCluster) Recover(context.Context) error {
 	f.mu.Unlock()
 	return f.note("recover")
 }
-func (f *fakeCluster) Move(_ context.Context, shard int, to directory.Number) error {
+func (f *fakeCluster) Move(_ context.Context, shard int, to directory.MemberNumber) error {
 	return f.note("move %d to %d", shard, to)
 }
 func (f *fakeCluster) Links() []session.Link { return nil }
@@ -258,7 +258,7 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*gateway.Config
 		d := *g.Server.Env.Topology.Load()
 		d.Epoch, d.Members = 2, nil
 		for i := 1; i <= 3; i++ {
-			d.Members = append(d.Members, directory.Member{Number: directory.Number(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
+			d.Members = append(d.Members, directory.Member{Number: directory.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
 		d.Members[2].State = directory.Down
 		g.Server.Env.Topology.Advance(&d)

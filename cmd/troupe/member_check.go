@@ -32,8 +32,8 @@ func (m *memberFlags) check() error {
 		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.ReplicationFactor, directory.MaxReplicationFactor)
 	}
 	for _, n := range []struct{ flag, name string }{{"name", m.Name}, {"cluster", m.Cluster}, {"zone", m.Zone}} {
-		if n.name != "" && !membership.IsName(n.name) {
-			return fmt.Errorf("--%s %s: %w", n.flag, terminal.Quote(n.name), membership.ErrName)
+		if n.name != "" && !membership.IsValidName(n.name) {
+			return fmt.Errorf("--%s %s: %w", n.flag, terminal.Quote(n.name), membership.ErrInvalidName)
 		}
 	}
 	if _, err := net.LookupHost(m.Host); m.Host != "" && err != nil {

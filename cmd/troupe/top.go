@@ -78,7 +78,7 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
 	for i := range nodes {
 		n := &nodes[i]
 		if last := n.Past.Last(); last != nil {
-			line(nameOf(st, directory.Number(n.Number)), last, n.Processors)
+			line(nameOf(st, directory.MemberNumber(n.Number)), last, n.Processors)
 			all.Add(last)
 			processors += n.Processors
 		}

@@ -14,14 +14,14 @@ func encodeAnnounced(a directory.Announced) *troupev1.CatalogAnnounced {
 	}
 	return &troupev1.CatalogAnnounced{
 		Ip: []byte(a.IP), Hostname: []byte(a.Hostname),
-		ClientPort: uint32(a.ClientPort), SlotsPort: uint32(a.SlotsPort), TlsPort: uint32(a.TLSPort),
+		ClientPort: uint32(a.ClientPort), SlotsPort: uint32(a.ClusterModePort), TlsPort: uint32(a.TLSPort),
 	}
 }
 
 func decodeAnnounced(e *troupev1.CatalogAnnounced) (a directory.Announced, ok bool) {
 	a = directory.Announced{
 		IP: string(e.GetIp()), Hostname: string(e.GetHostname()),
-		ClientPort: uint16(e.GetClientPort()), SlotsPort: uint16(e.GetSlotsPort()), TLSPort: uint16(e.GetTlsPort()),
+		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetSlotsPort()), TLSPort: uint16(e.GetTlsPort()),
 	}
 	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost && max(e.GetClientPort(), e.GetSlotsPort(), e.GetTlsPort()) <= math.MaxUint16
 }

@@ -126,7 +126,7 @@ func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
 	s.clusterID, s.cluster, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
 	s.shards = make([]shard, shards)
 	for i := range s.shards {
-		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].Since = m.Number, 1, 1
+		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].SinceEpoch = m.Number, 1, 1
 	}
 	if r := s.set(e.GetSettings()); r.Refused != Accepted {
 		*s = State{applied: s.applied}

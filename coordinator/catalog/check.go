@@ -92,18 +92,18 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: its owner %d is a witness", i, p.Primary)
 		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
 			return fmt.Errorf("shard %d: its epoch or keys make no sense", i)
-		case p.PromotedFrom != 0 && !p.HandedOver() && s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
+		case p.PromotedFrom != 0 && !p.FromSwitchover() && s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
 			return fmt.Errorf("shard %d: it was taken from process %d, which is not over", i, p.PromotedFrom)
 		case p.PreferredPrimary == p.Primary || p.PreferredPrimary != 0 && s.ByNumber(p.PreferredPrimary) == nil:
 			return fmt.Errorf("shard %d: %d has lent it", i, p.PreferredPrimary)
-		case p.Since > p.Epoch || p.Brought > s.applied:
+		case p.SinceEpoch > p.Epoch || p.SourceMoveID > s.applied:
 			return fmt.Errorf("shard %d: where its data comes from makes no sense", i)
-		case p.To == 0 && p.MoveID == 0:
+		case p.MoveTarget == 0 && p.MoveID == 0:
 			continue
-		case p.To == 0 || p.MoveID == 0 || p.MoveID > s.applied || moves[p.MoveID]:
+		case p.MoveTarget == 0 || p.MoveID == 0 || p.MoveID > s.applied || moves[p.MoveID]:
 			return fmt.Errorf("shard %d: its move makes no sense", i)
-		case p.To == p.Primary || s.ByNumber(p.To) == nil || s.ByNumber(p.To).Witness:
-			return fmt.Errorf("shard %d: it moves to %d", i, p.To)
+		case p.MoveTarget == p.Primary || s.ByNumber(p.MoveTarget) == nil || s.ByNumber(p.MoveTarget).Witness:
+			return fmt.Errorf("shard %d: it moves to %d", i, p.MoveTarget)
 		}
 		moves[p.MoveID] = true
 	}

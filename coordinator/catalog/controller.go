@@ -129,7 +129,7 @@ type Controller struct {
 
 // standing is the part of the state that must not change for settleTime.
 type standing struct {
-	number      directory.Number
+	number      directory.MemberNumber
 	incarnation uint64
 	state       directory.State
 	zone        string
@@ -188,7 +188,7 @@ func (c *Controller) observe(s *State, v View) {
 	since(c.strangers, strange, v.Now)
 	maps.DeleteFunc(c.issued, func(_ string, at int64) bool { return v.Now-at >= proposeAgain })
 	c.begun = slices.DeleteFunc(c.begun, func(b begun) bool {
-		return v.Now-b.at >= proposeAgain || s.shards[b.shard].Epoch != b.epoch || s.shards[b.shard].To != 0
+		return v.Now-b.at >= proposeAgain || s.shards[b.shard].Epoch != b.epoch || s.shards[b.shard].MoveTarget != 0
 	})
 }
 

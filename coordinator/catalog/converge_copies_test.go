@@ -31,7 +31,7 @@ func (s *standby) get(shard int, at *directory.Assignment) int {
 	if s == nil {
 		return -1
 	}
-	if data, ok := s.arriving[at.Brought]; ok {
+	if data, ok := s.arriving[at.SourceMoveID]; ok {
 		return data
 	}
 	if data, ok := s.data[shard]; ok {
@@ -79,9 +79,9 @@ func (w *clusterWorld) pass(p *process, of directory.IncarnationID, shard int, a
 			continue
 		}
 		s := t.standby(of)
-		if _, arrived := s.arriving[at.Brought]; arrived && p.open[shard] == at.Epoch {
+		if _, arrived := s.arriving[at.SourceMoveID]; arrived && p.open[shard] == at.Epoch {
 			t.has[shard] = at.Epoch
-			delete(s.arriving, at.Brought)
+			delete(s.arriving, at.SourceMoveID)
 		}
 		if t.has[shard] == at.Epoch {
 			s.data[shard] = data
@@ -104,7 +104,7 @@ func (w *clusterWorld) share(before []directory.Assignment) {
 		now := w.s.Assignment(i)
 		promoted := w.s.ByNumber(now.Primary)
 		for _, c := range promoted.InSync {
-			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.In(c.IncarnationID) {
+			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.ReplicatedOn(c.IncarnationID) {
 				(&partner{to: to}).standby(promoted.IncarnationID).data[i] = to.partners.standby[now.PromotedFrom].get(i, &was)
 				if p := w.of(promoted.Number); p != nil && p.theirs[c] != nil {
 					p.theirs[c].has[i] = now.Epoch
@@ -154,10 +154,10 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 
 // fill gives a partner the shards that it lacks, and tells the catalog.
 func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
-	var has, bare []directory.Kept
+	var has, bare []directory.StoredShard
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
-		if _, came := p.brought[now.MoveID]; came && now.To == m.Number && !m.HasInSyncReplica(&to.Member) {
+		if _, came := p.brought[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
 			if _, whole := t.standby(m.IncarnationID).arriving[now.MoveID]; !whole {
 				return // it waits for the end of the move
 			}
@@ -167,13 +167,13 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 		}
 		t.has[i] = now.Epoch
 		t.standby(m.IncarnationID).data[i] = w.written[i]
-		k := directory.Kept{Shard: i, Epoch: now.Epoch}
+		k := directory.StoredShard{Shard: i, Epoch: now.Epoch}
 		has = append(has, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
 		for _, at := range m.InSync {
 			everywhere = everywhere && (at.Member == 0 || p.theirs[at] != nil && p.theirs[at].has[i] == now.Epoch)
 		}
-		if now.Bare && everywhere {
+		if now.UnderReplicated && everywhere {
 			bare = append(bare, k)
 		}
 	}
@@ -221,7 +221,7 @@ func (w *clusterWorld) checkCopies() {
 		at := w.s.Assignment(i)
 		primary := w.s.ByNumber(at.Primary)
 		for _, c := range primary.InSync {
-			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.In(c.IncarnationID) {
+			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.ReplicatedOn(c.IncarnationID) {
 				if data := to.partners.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
@@ -232,7 +232,7 @@ func (w *clusterWorld) checkCopies() {
 
 // survivors tells of which shards there is a copy at a process that is there.
 func (w *clusterWorld) survivors() (all []bool) {
-	survives := map[directory.Number]bool{}
+	survives := map[directory.MemberNumber]bool{}
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]
 		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {
@@ -243,7 +243,7 @@ func (w *clusterWorld) survivors() (all []bool) {
 	}
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
-		all = append(all, survives[at.Primary] && !at.Bare)
+		all = append(all, survives[at.Primary] && !at.UnderReplicated)
 	}
 	return all
 }

@@ -19,7 +19,7 @@ type storage struct {
 }
 
 type onDisk struct {
-	directory.Kept
+	directory.StoredShard
 	data int
 }
 
@@ -32,15 +32,15 @@ func newStorage(disk bool) storage {
 }
 
 func (p *process) join(now int64) *Entry {
-	p.m.Disk = p.disk
+	p.m.DiskID = p.disk
 	join := NewJoin(p.m, nil, now)
 	for _, i := range slices.Sorted(maps.Keys(p.kept)) {
-		Keep(join, []directory.Kept{p.kept[i].Kept})
+		Keep(join, []directory.StoredShard{p.kept[i].StoredShard})
 	}
 	return join
 }
 
-func (p *process) keep(k directory.Kept, data int) {
+func (p *process) keep(k directory.StoredShard, data int) {
 	if p.disk != 0 {
 		p.kept[k.Shard] = onDisk{k, data}
 	}
@@ -55,7 +55,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
 		if now.Primary != number {
-			if now.To != number {
+			if now.MoveTarget != number {
 				delete(p.kept, i)
 			}
 			delete(p.open, i)
@@ -66,23 +66,23 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				continue // it hears of it later
 			}
 			data := 0
-			if k, ok := p.kept[i]; ok && now.IsIn(k.Kept) {
+			if k, ok := p.kept[i]; ok && now.Matches(k.StoredShard) {
 				data = k.data
 				w.kept++
-			} else if now.HandedOver() {
+			} else if now.FromSwitchover() {
 				data = p.partners.standby[now.PromotedFrom].get(i, &now)
 				w.handed++
-			} else if now.PromotedFrom != 0 && now.Since < now.Epoch {
+			} else if now.PromotedFrom != 0 && now.SinceEpoch < now.Epoch {
 				data = p.partners.standby[now.PromotedFrom].get(i, &now)
 				w.taken++
-			} else if now.Brought != 0 && now.Since == now.Epoch {
-				data = p.brought[now.Brought]
+			} else if now.SourceMoveID != 0 && now.SinceEpoch == now.Epoch {
+				data = p.brought[now.SourceMoveID]
 			}
 			if data != w.written[i] {
 				w.t.Fatalf("shard %d opens at node %d with data %d, not %d: %+v, %+v", i, number, data, w.written[i], now, p.kept[i])
 			}
 			p.open[i] = now.Epoch
-			p.keep(directory.Kept{Shard: i, Epoch: now.Epoch}, data)
+			p.keep(directory.StoredShard{Shard: i, Epoch: now.Epoch}, data)
 			w.pass(p, m.IncarnationID, i, &now, data)
 		}
 		if w.stalled(p) {
@@ -91,9 +91,9 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		if p.sealed[i] == now.Epoch {
 			continue
 		}
-		if now.To == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
+		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
 			w.written[i]++
-			p.keep(directory.Kept{Shard: i, Epoch: now.Epoch}, w.written[i])
+			p.keep(directory.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
 			w.pass(p, m.IncarnationID, i, &now, w.written[i])
 		}
 	}
@@ -102,7 +102,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 // bring gives a shard's data to the target of its move, and tells whether it is there.
 func (w *clusterWorld) bring(shard int) bool {
 	now := w.s.Assignment(shard)
-	from, to := w.of(now.Primary), w.of(now.To)
+	from, to := w.of(now.Primary), w.of(now.MoveTarget)
 	if to == nil {
 		return false
 	}
@@ -112,14 +112,14 @@ func (w *clusterWorld) bring(shard int) bool {
 	if from == nil || from.open[shard] != now.Epoch || w.stalled(to) {
 		return false
 	}
-	w.arrive(to, w.s.ByNumber(now.To).IncarnationID, now.MoveID, w.written[shard])
+	w.arrive(to, w.s.ByNumber(now.MoveTarget).IncarnationID, now.MoveID, w.written[shard])
 	to.brought[now.MoveID] = w.written[shard]
-	to.keep(directory.Kept{Shard: shard, Move: now.MoveID}, w.written[shard])
+	to.keep(directory.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
 	return true
 }
 
 // of returns the process that the catalog has for a member, nil if it does not run.
-func (w *clusterWorld) of(n directory.Number) *process {
+func (w *clusterWorld) of(n directory.MemberNumber) *process {
 	m := w.s.ByNumber(n)
 	for _, p := range w.nodes {
 		if m != nil && p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.up && !p.gone {
@@ -149,7 +149,7 @@ func (w *clusterWorld) checkLoss(before []directory.Assignment, safe []bool, e *
 	}
 	for i, was := range before {
 		now := w.s.Assignment(i)
-		if now.Epoch == was.Epoch || now.Since != now.Epoch || now.Brought != 0 {
+		if now.Epoch == was.Epoch || now.SinceEpoch != now.Epoch || now.SourceMoveID != 0 {
 			continue
 		}
 		if safe[i] {

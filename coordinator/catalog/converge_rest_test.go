@@ -45,14 +45,14 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 
 // hand makes a process the owner of shards, of which it is given a copy if it has none.
 func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, lent bool) {
-	var kept []directory.Kept
+	var kept []directory.StoredShard
 	other := w.s.ByID(to.m.ID)
 	for _, i := range shards {
 		now := w.s.Assignment(i)
 		if p.open[i] != now.Epoch || p.handing != nil && p.handing != to {
 			return
 		}
-		kept = append(kept, directory.Kept{Shard: i, Epoch: now.Epoch})
+		kept = append(kept, directory.StoredShard{Shard: i, Epoch: now.Epoch})
 	}
 	if other == nil || other.Incarnation != to.m.Incarnation {
 		return

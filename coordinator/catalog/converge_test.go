@@ -264,7 +264,7 @@ func (w *clusterWorld) raft() Raft {
 func (w *clusterWorld) act(a Action) {
 	switch a := a.(type) {
 	case Propose:
-		if b := a.Entry.GetMoveBegin(); b != nil && w.s.Assignment(int(b.GetShard())).To != 0 {
+		if b := a.Entry.GetMoveBegin(); b != nil && w.s.Assignment(int(b.GetShard())).MoveTarget != 0 {
 			w.t.Fatalf("%v, which moves already", a)
 		}
 		w.propose(a.Entry)
@@ -312,7 +312,7 @@ func (w *clusterWorld) checkQuorum(a ConfChange) {
 func (w *clusterWorld) finish() {
 	for i := range w.s.Shards() {
 		p := w.s.Assignment(i)
-		if p.To == 0 {
+		if p.MoveTarget == 0 {
 			continue
 		}
 		at, ok := w.moves[p.MoveID]
@@ -325,13 +325,13 @@ func (w *clusterWorld) finish() {
 }
 
 func (w *clusterWorld) checkMoves() {
-	total, pairs := 0, map[[2]directory.Number]bool{}
+	total, pairs := 0, map[[2]directory.MemberNumber]bool{}
 	for i := range w.s.Shards() {
-		if p := w.s.Assignment(i); p.To != 0 {
+		if p := w.s.Assignment(i); p.MoveTarget != 0 {
 			total++
-			pair := [2]directory.Number{p.Primary, p.To}
+			pair := [2]directory.MemberNumber{p.Primary, p.MoveTarget}
 			if pairs[pair] {
-				w.t.Fatalf("two moves from %d to %d", p.Primary, p.To)
+				w.t.Fatalf("two moves from %d to %d", p.Primary, p.MoveTarget)
 			}
 			pairs[pair] = true
 		}
@@ -469,10 +469,10 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		t.Errorf("seed %d: from %d to %d shards a member", seed, least, most)
 	}
 	for i := range w.s.Shards() {
-		if w.s.Assignment(i).To != 0 {
+		if w.s.Assignment(i).MoveTarget != 0 {
 			t.Errorf("seed %d: shard %d still moves", seed, i)
 		}
-		if w.s.Assignment(i).Bare && w.s.ReplicationFactor() > 1 && keep > 1 {
+		if w.s.Assignment(i).UnderReplicated && w.s.ReplicationFactor() > 1 && keep > 1 {
 			t.Errorf("seed %d: shard %d is in no copy", seed, i)
 		}
 	}

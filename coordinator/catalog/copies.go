@@ -25,7 +25,7 @@ func (p IncarnationRef) encode() *troupev1.CatalogProcess {
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
-func NewReplicaAdd(m *Member, by IncarnationRef, shards []directory.Kept) *Entry {
+func NewReplicaAdd(m *Member, by IncarnationRef, shards []directory.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
 		Owner: m.incarnationRef().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Shards: encodeKept(shards),
 	}}}
@@ -42,7 +42,7 @@ func NewReplicaDrop(m *Member, by IncarnationRef, alone bool) *Entry {
 
 // NewCovered says that all copies of the log of m's process have the data of these shards, under their present epochs. It has
 // no effect once the copies have changed that m has here.
-func NewCovered(m *Member, shards []directory.Kept) *Entry {
+func NewCovered(m *Member, shards []directory.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
 		Owner: m.incarnationRef().encode(), Shards: encodeKept(shards), Copied: m.inSyncVersion,
 	}}}
@@ -106,12 +106,12 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 	}
 	has := s.have(primary, e.GetShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == primary.Number && !p.Bare && !has[i] {
+		if p := &s.shards[i]; p.Primary == primary.Number && !p.UnderReplicated && !has[i] {
 			return refuse(ShardMissing)
 		}
 	}
 	for i := range has {
-		s.shards[i].Bare = s.shards[i].Bare && free > 0 // else this is the only copy
+		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0 // else this is the only copy
 	}
 	primary.InSync[free] = directory.Replica{Member: by.Number, IncarnationID: by.IncarnationID}
 	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, by.Number)
@@ -156,7 +156,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 		}
 		s.releaseStale(primary)
 	}
-	primary.inSyncVersion, primary.StoredAt = s.applied, 0
+	primary.inSyncVersion, primary.DiskReplica = s.applied, 0
 	return changed()
 }
 
@@ -169,9 +169,9 @@ func (m *Member) inSyncCount() int {
 }
 
 // dropCopies removes the copy that a member has.
-func (m *Member) dropReplicaOn(by directory.Number) {
-	if m.StoredAt == by {
-		m.StoredAt = 0
+func (m *Member) dropReplicaOn(by directory.MemberNumber) {
+	if m.DiskReplica == by {
+		m.DiskReplica = 0
 	}
 	m.InSync, m.Stale = without(m.InSync, by), without(m.Stale, by)
 }
@@ -187,8 +187,8 @@ func (s *State) covered(e *troupev1.CatalogCovered) Result {
 	}
 	r := same()
 	for i := range s.have(primary, e.GetShards()) {
-		if s.shards[i].Bare {
-			s.shards[i].Bare, r = false, changed()
+		if s.shards[i].UnderReplicated {
+			s.shards[i].UnderReplicated, r = false, changed()
 		}
 	}
 	return r
@@ -204,7 +204,7 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !dead.HasInSyncReplica(&promoted.Member) && dead.StoredAt != promoted.Number
+	stale := !dead.HasInSyncReplica(&promoted.Member) && dead.DiskReplica != promoted.Number
 	switch {
 	case dead.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
@@ -214,12 +214,12 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: dead.Name}
 	s.count(dead.Number, e.GetKeys())
 	if owned := s.Owned(dead.Number); owned > 0 {
-		s.tookOver(directory.Failover{From: dead.Number, To: promoted.Number, At: e.GetAt(), Silent: e.GetSilent(), Shards: owned})
+		s.tookOver(directory.Failover{From: dead.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.To == dead.Number || p.Primary == dead.Number {
-			p.To, p.MoveID = 0, 0
+		if p.MoveTarget == dead.Number || p.Primary == dead.Number {
+			p.MoveTarget, p.MoveID = 0, 0
 		}
 		if p.Primary != dead.Number {
 			continue
@@ -230,14 +230,14 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 		p.Epoch++
 		switch p.PromotedFrom = dead.IncarnationID; {
 		case stale:
-			p.Holders, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
+			p.SurvivingReplicas, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
-		case p.In(promoted.IncarnationID):
-			p.Holders = s.survivingReplicas(p, dead, promoted)
+		case p.ReplicatedOn(promoted.IncarnationID):
+			p.SurvivingReplicas = s.survivingReplicas(p, dead, promoted)
 		default:
 			p.empty(&loss)
 		}
-		p.Bare = true // also if it is empty, which copies of the heir's log do not know yet
+		p.UnderReplicated = true // also if it is empty, which copies of the heir's log do not know yet
 	}
 	s.recordLoss(loss)
 	if stale {
@@ -261,7 +261,7 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 	}
 	has := isIn(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.In(heir.IncarnationID) && !has[i] && !s.promotionInterrupted(e, p) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(heir.IncarnationID) && !has[i] && !s.promotionInterrupted(e, p) {
 			return heir
 		}
 	}
@@ -302,7 +302,7 @@ func (s *State) end(m *Member) {
 		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
 	}
 	m.InSync, m.inSyncVersion = [len(m.InSync)]directory.Replica{}, s.applied
-	m.StoredAt, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
+	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }
 

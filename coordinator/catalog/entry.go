@@ -48,13 +48,13 @@ func NewJoin(m Member, keys []Keys, at int64, settings ...string) *Entry {
 }
 
 // Keep adds to a NewJoin the data that the member's disk has, at most one of each shard.
-func Keep(join *Entry, kept []directory.Kept) {
+func Keep(join *Entry, kept []directory.StoredShard) {
 	join.GetJoin().Kept = append(join.GetJoin().Kept, encodeKept(kept)...)
 }
 
-func encodeKept(kept []directory.Kept) (e []*troupev1.CatalogKept) {
+func encodeKept(kept []directory.StoredShard) (e []*troupev1.CatalogKept) {
 	for _, k := range kept {
-		e = append(e, &troupev1.CatalogKept{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.Move})
+		e = append(e, &troupev1.CatalogKept{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
 	}
 	return e
 }
@@ -102,8 +102,8 @@ func (s *State) NewRemove(id string, keys []Keys, at int64) (*Entry, error) {
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: p.keys}
-		if p.To != 0 && p.To != m.Number {
-			shards[i].Primary = p.To
+		if p.MoveTarget != 0 && p.MoveTarget != m.Number {
+			shards[i].Primary = p.MoveTarget
 		}
 		if p.Primary == m.Number {
 			shards[i].Primary = 0

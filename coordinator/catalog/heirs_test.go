@@ -12,9 +12,9 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
 		primary := s.ByID(id(pair[:1]))
-		var has []directory.Kept
+		var has []directory.StoredShard
 		for i := range s.Shards() {
-			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
+			has = append(has, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).incarnationRef(), has)).Err(); err != nil {
 			t.Fatal(pair, err)
@@ -46,7 +46,7 @@ func TestTakeOvers(t *testing.T) {
 			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
 		{name: "the first rests, and has no shards", copies: "ab ac bc", down: "a", want: "3 takes over from 1, process 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].Bare = true }},
+		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].UnderReplicated = true }},
 		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
 	} {
 		s, apply := founded(t, 2, "a", "b", "c", "d")
@@ -87,7 +87,7 @@ func TestHeirEndsFirst(t *testing.T) {
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
-	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.Kept{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != UnfitTarget {
@@ -132,7 +132,7 @@ func TestSick(t *testing.T) {
 		}
 	}
 	silent = ""
-	s.shards[0].Bare = true
+	s.shards[0].UnderReplicated = true
 	if sick() {
 		t.Error("a shard would be lost")
 	}
@@ -156,11 +156,11 @@ func TestBareUntilCovered(t *testing.T) {
 	copied(t, s, apply, "ab ac bc")
 	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	copied(t, s, apply, "bd")
-	if a := s.Assignment(0); !a.Bare || !a.In(s.ByID(id("c")).IncarnationID) || !a.In(s.ByID(id("d")).IncarnationID) {
+	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d are to be holders: %+v", a)
 	}
-	apply(NewCovered(s.ByID(id("b")), []directory.Kept{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
-	if a := s.Assignment(0); a.Bare || a.Holders != (holders{}) {
+	apply(NewCovered(s.ByID(id("b")), []directory.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
+	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (holders{}) {
 		t.Errorf("all have it: %+v", a)
 	}
 }
@@ -168,18 +168,18 @@ func TestBareUntilCovered(t *testing.T) {
 // TestHandedFirst: shards are handed over to a process that has died, while its next one asks to join. That must look for them on its disk, before
 // they begin empty, or an heir takes over that lacks them.
 func TestHandedFirst(t *testing.T) {
-	for _, found := range []directory.Kept{{Epoch: 2}, {}} {
+	for _, found := range []directory.StoredShard{{Epoch: 2}, {}} {
 		s, apply := founded(t, 1, "a", "b", "c")
 		copied(t, s, apply, "ab bc")
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
 		join := NewJoin(someone("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
 		RestartInfo{Stored: []directory.IncarnationID{a.IncarnationID}}.AddTo(join)
-		apply(NewHandOver(a, b.incarnationRef(), []directory.Kept{{Epoch: 1}}, false))
+		apply(NewHandOver(a, b.incarnationRef(), []directory.StoredShard{{Epoch: 1}}, false))
 		if first, r := s.Before(join, View{}), apply(join); first != nil || r.Refused != HandedFirst {
 			t.Fatalf("first %v, then %+v", first, r)
 		}
-		Keep(join, []directory.Kept{found})
+		Keep(join, []directory.StoredShard{found})
 		if r := apply(join); r.Refused == HandedFirst || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
 			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
 		}

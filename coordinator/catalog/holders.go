@@ -16,7 +16,7 @@ type holders = [directory.MaxReplicationFactor - 1]directory.IncarnationID
 // shared returns the holders of a shard that heir takes over.
 func (s *State) survivingReplicas(p *shard, dead, promoted *Member) (all holders) {
 	for i, c := range promoted.InSync {
-		if slices.Contains(dead.InSync[:], c) && p.In(c.IncarnationID) {
+		if slices.Contains(dead.InSync[:], c) && p.ReplicatedOn(c.IncarnationID) {
 			all[i] = c.IncarnationID
 		}
 	}
@@ -27,11 +27,11 @@ func (s *State) survivingReplicas(p *shard, dead, promoted *Member) (all holders
 func (s *State) addSurvivingReplica(primary *Member, by directory.IncarnationID, has map[int]bool) (news bool) {
 	for i := range has { // the order has no effect
 		p := &s.shards[i]
-		if free := slices.Index(p.Holders[:], 0); !p.In(by) && free >= 0 {
-			p.Holders[free], news = by, true
+		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(by) && free >= 0 {
+			p.SurvivingReplicas[free], news = by, true
 			// The shard stays Bare until the primary proposes NewCovered, because an earlier holder may have it only in
 			// its replica of the dead process, which it frees as soon as the shard is no longer Bare.
-			p.Bare = true
+			p.UnderReplicated = true
 		}
 	}
 	return news
@@ -41,10 +41,10 @@ func (s *State) addSurvivingReplica(primary *Member, by directory.IncarnationID,
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
-		for at, by := range p.Holders {
+		for at, by := range p.SurvivingReplicas {
 			is := func(c directory.Replica) bool { return c.IncarnationID == by }
-			if by != 0 && (!p.Bare || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
-				p.Holders[at] = 0
+			if by != 0 && (!p.UnderReplicated || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
+				p.SurvivingReplicas[at] = 0
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func (s *State) pruneSurvivingReplicas() {
 // lacks returns how many shards of m are not in the copy that by has.
 func (s *State) missingShards(m, by *Member) (count int) {
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.In(by.IncarnationID) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(by.IncarnationID) {
 			count++
 		}
 	}
@@ -100,7 +100,7 @@ func (s *State) topologyMembers() []directory.Member {
 // that a stale replica.
 func (s *State) lastResortCandidate(m *Member, fit func(*Member) bool) *Member {
 	heir := s.stableCandidate(m, fit)
-	if by := s.ByNumber(m.StoredAt); heir == nil && by != nil && by.State != directory.Down {
+	if by := s.ByNumber(m.DiskReplica); heir == nil && by != nil && by.State != directory.Down {
 		return by
 	}
 	return cmp.Or(heir, s.staleHeir(m, nil))

@@ -15,7 +15,7 @@ func (s *State) leaving(e *troupev1.CatalogLeaving) Result {
 		return refuse(UnknownMember)
 	case m.Leaving:
 		return same()
-	case s.find(func(o *Member) bool { return o != m && o.Takes() }) == nil:
+	case s.find(func(o *Member) bool { return o != m && o.AcceptsShards() }) == nil:
 		return refuse(NobodyLeft)
 	}
 	m.Leaving = true
@@ -58,8 +58,8 @@ func (s *State) remove(m *Member) {
 		if p.Primary == n {
 			panic("catalog: the member that is removed owns shards")
 		}
-		if p.To == n {
-			p.To, p.MoveID = 0, 0
+		if p.MoveTarget == n {
+			p.MoveTarget, p.MoveID = 0, 0
 		}
 	}
 	s.clearPreferredPrimary(n)
@@ -78,10 +78,10 @@ func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
 	case m.State != directory.Down:
 		return refuse(NotDown)
 	}
-	primaries := make([]directory.Number, len(s.shards))
+	primaries := make([]directory.MemberNumber, len(s.shards))
 	for _, o := range e.GetOwners() {
 		to := s.ByID(string(o.GetTo()))
-		if int(o.GetShard()) >= len(primaries) || to == nil || !to.Takes() {
+		if int(o.GetShard()) >= len(primaries) || to == nil || !to.AcceptsShards() {
 			return refuse(StalePlan)
 		}
 		primaries[o.GetShard()] = to.Number
@@ -96,7 +96,7 @@ func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number {
 			s.shards[i].Primary = primaries[i]
-			s.shards[i].Bare = s.ByNumber(primaries[i]).hasReplicas() // the copies do not know yet that it is empty
+			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas() // the copies do not know yet that it is empty
 		}
 	}
 	s.remove(m)

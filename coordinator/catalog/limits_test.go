@@ -32,19 +32,19 @@ func TestTheFullestCatalogFits(t *testing.T) {
 			RaftID: math.MaxUint64, Leaving: true, turned: math.MaxUint64, inSyncVersion: math.MaxUint64,
 			past: slices.Repeat([]uint64{math.MaxUint64}, pastIncarnations),
 			Member: directory.Member{
-				Number: directory.Number(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
+				Number: directory.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
 				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, PeerPort: 65535, Incarnation: math.MaxUint64,
-				Endpoints: directory.Endpoints{SlotsPort: 65535, Announced: directory.Announced{
-					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, SlotsPort: 65535, TLSPort: 65535,
+				Endpoints: directory.Endpoints{ClusterModePort: 65535, Announced: directory.Announced{
+					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, ClusterModePort: 65535, TLSPort: 65535,
 				}},
-				Standing: directory.Standing{State: directory.Down, Since: math.MaxInt64}, InSync: copies,
+				Status: directory.Status{State: directory.Down, Since: math.MaxInt64}, InSync: copies,
 			},
 		})
 	}
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: directory.Assignment{
-			Primary: MaxMembers, Epoch: math.MaxUint64, To: MaxMembers, MoveID: math.MaxUint64,
-			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, Since: math.MaxUint64, Brought: math.MaxUint64, PromotedFrom: directory.MaxIncarnationID, Bare: true,
+			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
+			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64, PromotedFrom: directory.MaxIncarnationID, UnderReplicated: true,
 		}})
 	}
 	bare := len(s.Snapshot())

@@ -26,7 +26,7 @@ type Loads struct{ shards []reported }
 
 type reported struct {
 	ShardLoad
-	by          directory.Number // 0: nobody
+	by          directory.MemberNumber // 0: nobody
 	incarnation uint64
 	assigned    directory.Assignment // the shard's, at that time
 }
@@ -73,7 +73,7 @@ func (l *Loads) room(s *State, shard int, to *Member) bool {
 	}
 	load := l.Load(shard)
 	for i := range s.shards {
-		if s.shards[i].Primary == to.Number || s.shards[i].To == to.Number {
+		if s.shards[i].Primary == to.Number || s.shards[i].MoveTarget == to.Number {
 			load += l.Load(i)
 		}
 	}
@@ -82,7 +82,7 @@ func (l *Loads) room(s *State, shard int, to *Member) bool {
 
 // Keys returns how many keys the member's shards have, as far as its present incarnation has reported that. For
 // a shard that has moved to it, and that it has not reported yet, the last owner's report counts.
-func (l *Loads) Keys(s *State, n directory.Number) (keys []Keys) {
+func (l *Loads) Keys(s *State, n directory.MemberNumber) (keys []Keys) {
 	m := s.ByNumber(n)
 	if l == nil || m == nil {
 		return nil

@@ -169,7 +169,7 @@ func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.IncarnationI
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.StoredAt == m.Number) && s.hasReplicaLog(e, o.IncarnationID) {
+		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.DiskReplica == m.Number) && s.hasReplicaLog(e, o.IncarnationID) {
 			primaries = append(primaries, o)
 		}
 	}
@@ -178,5 +178,5 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 
 // unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.
 func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
-	return p.PromotedFrom != 0 && !p.HandedOver() && s.hasReplicaLog(e, p.PromotedFrom)
+	return p.PromotedFrom != 0 && !p.FromSwitchover() && s.hasReplicaLog(e, p.PromotedFrom)
 }

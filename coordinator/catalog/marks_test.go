@@ -90,7 +90,7 @@ func TestRewind(t *testing.T) {
 	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).StoredAt != 0 || len(failoverActions(s, View{})) > 0 {
+	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {
 		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
 	}
 	forget, _ := s.NewRemove(id("a"), nil, 3)

@@ -19,13 +19,13 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
 		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetStreamPort()),
-		Endpoints:   directory.Endpoints{SlotsPort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
-		Incarnation: e.GetIncarnation(), Standing: directory.Standing{Since: at},
-		Abilities: directory.Abilities{Commands: string(e.GetCommands()), Disk: e.GetDisk(), Witness: e.GetWitness()},
+		Endpoints:   directory.Endpoints{ClusterModePort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
+		Incarnation: e.GetIncarnation(), Status: directory.Status{Since: at},
+		Capabilities: directory.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDisk(), Witness: e.GetWitness()},
 	}}
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
-	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.PeerPort, m.SlotsPort, m.ConsolePort} {
+	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.PeerPort, m.ClusterModePort, m.ConsolePort} {
 		ok = ok && port >= 0 && port <= 1<<16-1
 	}
 	return m, ok
@@ -76,13 +76,13 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 		return refuse(GivenUp)
 	}
 	at := 0 // the first gap: numbers start at 1
-	for at < len(s.members) && s.members[at].Number == directory.Number(at+1) {
+	for at < len(s.members) && s.members[at].Number == directory.MemberNumber(at+1) {
 		at++
 	}
 	if at >= MaxMembers {
 		return refuse(TooManyMembers)
 	}
-	m.Number, m.IncarnationID = directory.Number(at+1), s.nextIncarnationID()
+	m.Number, m.IncarnationID = directory.MemberNumber(at+1), s.nextIncarnationID()
 	s.members = slices.Insert(s.members, at, m)
 	return Result{Changed: true, Number: m.Number}
 }
@@ -107,7 +107,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		if now.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // a process does not lose its log
 		}
-		now.Standing, now.Leaving, now.turned, now.IncarnationID, now.InSync = m.Standing, m.Leaving, m.turned, m.IncarnationID, m.InSync
+		now.Status, now.Leaving, now.turned, now.IncarnationID, now.InSync = m.Status, m.Leaving, m.turned, m.IncarnationID, m.InSync
 		if now.Stale = m.Stale; now.Member == m.Member {
 			return Result{Number: m.Number}
 		}
@@ -124,7 +124,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 		return refuse(HandedFirst)
 	}
 	first := s.heirFirst(m, e, nil)
-	if first == nil && m.Disk != 0 && m.Disk != now.Disk && s.Owned(m.Number) > 0 {
+	if first == nil && m.DiskID != 0 && m.DiskID != now.DiskID && s.Owned(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
 	if m.State != directory.Down && e.GetEnded() != m.Incarnation {
@@ -133,7 +133,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if first != nil || s.staleHeirFirst(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
-	if m.TruncateAt != 0 && m.Disk == now.Disk && e.GetRewound() != m.TruncateAt {
+	if m.TruncateAt != 0 && m.DiskID == now.DiskID && e.GetRewound() != m.TruncateAt {
 		return Result{Refused: TruncationRequired, Move: m.TruncateAt}
 	}
 	if now.Witness && s.Owned(m.Number) > 0 {
@@ -142,16 +142,16 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 	if now.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	if m.TruncateAt == 0 && m.Disk == now.Disk && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
+	if m.TruncateAt == 0 && m.DiskID == now.DiskID && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
 		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: now.Since, Node: m.Name, Shards: s.Owned(m.Number)})
 	}
 	s.count(m.Number, e.GetKeys())
 	s.lose(m.Number, e, now.Since)
-	s.ended(m, now.Disk != 0 && now.Disk == m.Disk)
+	s.ended(m, now.DiskID != 0 && now.DiskID == m.DiskID)
 	primaries := s.primariesReplicatedOnDisk(m, e)
 	s.end(m)
 	for _, o := range primaries {
-		o.StoredAt = m.Number
+		o.DiskReplica = m.Number
 	}
 	now.IncarnationID, now.past, now.inSyncVersion = s.nextIncarnationID(), m.past, m.inSyncVersion
 	*m = now
@@ -159,7 +159,7 @@ func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
 }
 
 // count sets how many keys the member's shards have.
-func (s *State) count(n directory.Number, keys []*troupev1.CatalogKeys) {
+func (s *State) count(n directory.MemberNumber, keys []*troupev1.CatalogKeys) {
 	for _, k := range keys {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == n {
 			s.shards[i].keys = max(0, k.GetKeys())
@@ -172,7 +172,7 @@ func isIn(shards []shard, kept []*troupev1.CatalogKept) map[int]bool {
 	has := map[int]bool{}
 	for _, k := range kept {
 		if i := int(k.GetShard()); i < len(shards) {
-			has[i] = shards[i].IsIn(directory.Kept{Shard: i, Epoch: k.GetEpoch(), Move: k.GetMove()})
+			has[i] = shards[i].Matches(directory.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
 		}
 	}
 	return has
@@ -180,13 +180,13 @@ func isIn(shards []shard, kept []*troupev1.CatalogKept) map[int]bool {
 
 // lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
 // what it joins with, and moves from and to it end. e is nil if it does not come back.
-func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
+func (s *State) lose(n directory.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	has := isIn(s.shards, e.GetKept())
 	loss := directory.Loss{Kind: directory.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.To == n || p.Primary == n {
-			p.To, p.MoveID = 0, 0
+		if p.MoveTarget == n || p.Primary == n {
+			p.MoveTarget, p.MoveID = 0, 0
 		}
 		if p.Primary != n {
 			continue
@@ -196,10 +196,10 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 			p.StaleEpoch++
 		}
 		if p.Epoch++; again { // its next process takes the shard over, from the copy on its disk
-			p.Bare = true
+			p.UnderReplicated = true
 			continue
 		}
-		if p.PromotedFrom, p.Bare = 0, false; !has[i] {
+		if p.PromotedFrom, p.UnderReplicated = 0, false; !has[i] {
 			p.empty(&loss)
 		}
 	}
@@ -209,8 +209,8 @@ func (s *State) lose(n directory.Number, e *troupev1.CatalogJoin, at int64) {
 // empty makes a shard begin anew under its epoch, and adds it to a loss.
 func (p *shard) empty(loss *directory.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
-	p.Since, p.Brought, p.PromotedFrom, p.Bare, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
-	p.Holders = holders{}
+	p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
+	p.SurvivingReplicas = holders{}
 	p.lose(loss.At)
 }
 

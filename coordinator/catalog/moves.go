@@ -17,16 +17,16 @@ func (s *State) moveBegin(e *troupev1.CatalogMoveBegin) Result {
 		return refuse(StaleEpoch)
 	case to == nil:
 		return refuse(UnknownMember)
-	case p.To == to.Number:
+	case p.MoveTarget == to.Number:
 		return Result{Move: p.MoveID}
-	case p.To != 0:
+	case p.MoveTarget != 0:
 		return refuse(Moving)
-	case !to.Takes() || to.Number == p.Primary:
+	case !to.AcceptsShards() || to.Number == p.Primary:
 		return refuse(UnfitTarget)
 	case s.ByNumber(p.Primary).State == directory.Down:
 		return refuse(UnfitSource)
 	}
-	p.To, p.MoveID, p.Why = to.Number, s.applied, uint8(e.GetWhy())
+	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetWhy())
 	return Result{Changed: true, Move: p.MoveID}
 }
 
@@ -35,7 +35,7 @@ func (s *State) move(i uint32, move uint64) (*shard, Refusal) {
 	switch {
 	case int(i) >= len(s.shards):
 		return nil, UnknownShard
-	case s.shards[i].To == 0 || s.shards[i].MoveID != move:
+	case s.shards[i].MoveTarget == 0 || s.shards[i].MoveID != move:
 		return nil, NotMoving
 	}
 	return &s.shards[i], Accepted
@@ -48,15 +48,15 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.ByNumber(p.To).State == directory.Down:
+	case s.ByNumber(p.MoveTarget).State == directory.Down:
 		return refuse(UnfitTarget)
 	}
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
-	p.PromotedFrom, p.PreferredPrimary, p.Bare = 0, 0, false
-	p.Holders = holders{}
+	p.PromotedFrom, p.PreferredPrimary, p.UnderReplicated = 0, 0, false
+	p.SurvivingReplicas = holders{}
 	p.Epoch++
-	p.Since, p.Brought = p.Epoch, p.MoveID
-	p.Primary, p.To, p.MoveID = p.To, 0, 0
+	p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
+	p.Primary, p.MoveTarget, p.MoveID = p.MoveTarget, 0, 0
 	return changed()
 }
 
@@ -66,7 +66,7 @@ func (s *State) moveAbort(e *troupev1.CatalogMoveAbort) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	p.To, p.MoveID = 0, 0
+	p.MoveTarget, p.MoveID = 0, 0
 	return changed()
 }
 

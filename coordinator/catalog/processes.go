@@ -39,18 +39,18 @@ func (p *incarnationHistory) ended(m *Member, kept bool) {
 }
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
-func (p *incarnationHistory) inherit(m *Member, heir directory.Number) {
+func (p *incarnationHistory) inherit(m *Member, heir directory.MemberNumber) {
 	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
-			f.Member, f.As, f.Log = heir, cmp.Or(f.As, m.IncarnationID), m.IncarnationID
+			f.Member, f.ResolvedAs, f.SourceLog = heir, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
 		}
 	}
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // dropFormer forgets the former processes of a member: what they have promised is lost.
-func (p *incarnationHistory) dropPrevious(n directory.Number) {
+func (p *incarnationHistory) dropPrevious(n directory.MemberNumber) {
 	var left []directory.PreviousIncarnation // nil, as after a restart, if none is
 	for _, f := range p.previous {
 		if f.Member != n {
@@ -71,12 +71,12 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, t := range p.failovers {
 		e.Takeovers = append(e.Takeovers, &troupev1.CatalogTakeover{
-			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.Silent, Shards: uint32(t.Shards),
+			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.UnresponsiveMillis, Shards: uint32(t.Shards),
 		})
 	}
 	for _, f := range p.previous {
 		e.Former = append(e.Former, &troupev1.CatalogFormer{
-			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.As), Log: uint32(f.Log), Rewind: f.TruncateAt,
+			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.ResolvedAs), Log: uint32(f.SourceLog), Rewind: f.TruncateAt,
 		})
 	}
 }
@@ -93,7 +93,7 @@ func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			return false
 		}
 		p.failovers = append(p.failovers, directory.Failover{
-			From: directory.Number(t.GetFrom()), To: directory.Number(t.GetTo()), At: t.GetAt(), Silent: t.GetSilent(), Shards: int(t.GetShards()),
+			From: directory.MemberNumber(t.GetFrom()), To: directory.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetSilent(), Shards: int(t.GetShards()),
 		})
 	}
 	for _, f := range e.GetFormer() {
@@ -101,8 +101,8 @@ func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			return false
 		}
 		p.previous = append(p.previous, directory.PreviousIncarnation{
-			IncarnationID: directory.IncarnationID(f.GetProcess()), Member: directory.Number(f.GetMember()),
-			As: directory.IncarnationID(f.GetAs()), Log: directory.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
+			IncarnationID: directory.IncarnationID(f.GetProcess()), Member: directory.MemberNumber(f.GetMember()),
+			ResolvedAs: directory.IncarnationID(f.GetAs()), SourceLog: directory.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
 		})
 	}
 	return true

@@ -13,7 +13,7 @@ import (
 type begun struct {
 	shard int
 	epoch uint64
-	to    directory.Number
+	to    directory.MemberNumber
 	at    int64
 }
 
@@ -21,10 +21,10 @@ type begun struct {
 func (c *Controller) aborts(s *State, v View) (actions []Action) {
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.To == 0 {
+		if p.MoveTarget == 0 {
 			continue
 		}
-		from, to := s.ByNumber(p.Primary), s.ByNumber(p.To)
+		from, to := s.ByNumber(p.Primary), s.ByNumber(p.MoveTarget)
 		if from.State == directory.Down || to.State != directory.Up {
 			actions = append(actions, Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
 		}
@@ -35,12 +35,12 @@ func (c *Controller) aborts(s *State, v View) (actions []Action) {
 // traffic has the moves under way.
 type traffic struct {
 	total int
-	pairs map[[2]directory.Number]bool
+	pairs map[[2]directory.MemberNumber]bool
 }
 
-func (t *traffic) add(from, to directory.Number) {
+func (t *traffic) add(from, to directory.MemberNumber) {
 	t.total++
-	t.pairs[[2]directory.Number{from, to}] = true
+	t.pairs[[2]directory.MemberNumber{from, to}] = true
 }
 
 // begins starts moves: at once if a shard must leave a member; for even numbers once the members have not
@@ -55,13 +55,13 @@ func (c *Controller) begins(s *State, v View) (actions []Action) {
 			break
 		}
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
-		if from.Disk != 0 && !v.Loads.room(s, m.Shard, to) {
+		if from.DiskID != 0 && !v.Loads.room(s, m.Shard, to) {
 			continue // it keeps the shard on its disk if it leaves
 		}
 		if s.MoveReducesReplication(from, to) && v.Now-c.changedAt < ReplicaWaitTimeout {
 			continue // its copies are about to come, unless nobody has room for them
 		}
-		if !c.due(m.Why, s, v, quiet) || under.pairs[[2]directory.Number{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
+		if !c.due(m.Why, s, v, quiet) || under.pairs[[2]directory.MemberNumber{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
 			continue
 		}
 		if levels(m) {
@@ -121,20 +121,20 @@ func (c *Controller) due(why placement.Reason, s *State, v View, quiet bool) boo
 // assigned returns the shards for placement.Plan, and the moves under way. A shard that is moving counts as its
 // target's, unless the move is to be aborted.
 func (c *Controller) assigned(s *State, v View) ([]placement.Shard, *traffic) {
-	shards, under := make([]placement.Shard, len(s.shards)), &traffic{pairs: map[[2]directory.Number]bool{}}
+	shards, under := make([]placement.Shard, len(s.shards)), &traffic{pairs: map[[2]directory.MemberNumber]bool{}}
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), Work: v.Loads.work(i)}
 		if p.PreferredPrimary != 0 { // it goes back without a move
 			shards[i].Primary, shards[i].Pinned = p.PreferredPrimary, true
 		}
-		if p.To == 0 {
+		if p.MoveTarget == 0 {
 			continue
 		}
-		under.add(p.Primary, p.To)
+		under.add(p.Primary, p.MoveTarget)
 		shards[i].Pinned = true
-		if s.ByNumber(p.To).State == directory.Up && s.ByNumber(p.Primary).State != directory.Down {
-			shards[i].Primary = p.To
+		if s.ByNumber(p.MoveTarget).State == directory.Up && s.ByNumber(p.Primary).State != directory.Down {
+			shards[i].Primary = p.MoveTarget
 		}
 	}
 	for _, b := range c.begun {

@@ -25,7 +25,7 @@ func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int
 
 // Rebuild returns the state of a cluster whose catalog is lost, with the member that is left and what its disk has of
 // shards. found is a NewBootstrap. As with Recover this is no entry of the log.
-func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.Kept) (*State, error) {
+func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.StoredShard) (*State, error) {
 	next := New()
 	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
 		return nil, r.Refused
@@ -36,8 +36,8 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.K
 			return nil, Malformed
 		}
 		p := &next.shards[k.Shard]
-		p.Since, p.Epoch, p.Brought = max(k.Epoch, 1), max(k.Epoch, 1)+1, k.Move
-		next.applied = max(next.applied, k.Move)
+		p.SinceEpoch, p.Epoch, p.SourceMoveID = max(k.Epoch, 1), max(k.Epoch, 1)+1, k.MoveID
+		next.applied = max(next.applied, k.MoveID)
 	}
 	next.recordLoss(directory.Loss{
 		Kind: directory.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(kept),

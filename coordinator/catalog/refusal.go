@@ -109,7 +109,7 @@ type Result struct {
 	Changed bool
 	Refused Refusal
 	// Number is the number of a member that has joined.
-	Number directory.Number
+	Number directory.MemberNumber
 	// Move is the identity of a move that has begun. With RewindFirst it is the position at which the log is to end.
 	Move uint64
 }

@@ -21,7 +21,7 @@ func NewGracefulRestart(m *Member, over bool, at int64) *Entry {
 
 // NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
-func NewHandOver(m *Member, to IncarnationRef, shards []directory.Kept, lent bool) *Entry {
+func NewHandOver(m *Member, to IncarnationRef, shards []directory.StoredShard, lent bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
 		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.inSyncVersion,
 	}}}
@@ -51,7 +51,7 @@ func (s *State) mayHaveStopped(m *Member) bool {
 }
 
 // keepLent makes shards stay where they are that a member has lent.
-func (s *State) clearPreferredPrimary(by directory.Number) {
+func (s *State) clearPreferredPrimary(by directory.MemberNumber) {
 	for i := range s.shards {
 		if s.shards[i].PreferredPrimary == by {
 			s.shards[i].PreferredPrimary = 0
@@ -74,7 +74,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 			return refuse(UnknownShard)
 		}
 		switch p := &s.shards[k.GetShard()]; {
-		case p.Primary == to.Number && p.HandedOver() && p.PromotedFrom == primary.IncarnationID && p.Epoch == k.GetEpoch()+1:
+		case p.Primary == to.Number && p.FromSwitchover() && p.PromotedFrom == primary.IncarnationID && p.Epoch == k.GetEpoch()+1:
 			done++ // the entry comes twice
 		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
@@ -87,14 +87,14 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return refuse(StalePlan)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.Takes() || primary.State == directory.Down || e.GetLent() && !primary.Restarting:
+	case to == primary || !to.AcceptsShards() || primary.State == directory.Down || e.GetLent() && !primary.Restarting:
 		return refuse(UnfitTarget)
 	}
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Primary, p.To, p.MoveID, p.PreferredPrimary, p.Holders = to.Number, 0, 0, 0, holders{}
-		p.Since, p.Brought, p.PromotedFrom, p.Bare = p.Epoch, s.applied, primary.IncarnationID, true
+		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas = to.Number, 0, 0, 0, holders{}
+		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated = p.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetLent() {
 			p.PreferredPrimary = primary.Number
 		}
@@ -115,7 +115,7 @@ func (s *State) replaceAfterSeconds() int64 {
 // are handed on only as one's own, and a member that is to rest needs a partner that is there.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
-	away := func(n directory.Number) bool { return s.ByNumber(n).Restarting }
+	away := func(n directory.MemberNumber) bool { return s.ByNumber(n).Restarting }
 	stuck := func(o directory.Member) bool {
 		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
 			return false
@@ -124,7 +124,7 @@ func (s *State) blocksHandoff(m *Member) bool {
 		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.PreferredPrimary == m.Number }) ||
 			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
 	}
-	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.Takes() })
+	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.AcceptsShards() })
 }
 
 // rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
@@ -154,8 +154,8 @@ func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && p.HandedOver() && p.Bare && !has[i] && s.hasReplicaLog(e, p.PromotedFrom) {
-			return m.Disk == e.GetMember().GetDisk()
+		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !has[i] && s.hasReplicaLog(e, p.PromotedFrom) {
+			return m.DiskID == e.GetMember().GetDisk()
 		}
 	}
 	return false

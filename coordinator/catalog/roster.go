@@ -18,7 +18,7 @@ func (r *roster) ByID(id string) *Member {
 }
 
 // ByNumber returns the member with this number, nil if there is none.
-func (r *roster) ByNumber(n directory.Number) *Member {
+func (r *roster) ByNumber(n directory.MemberNumber) *Member {
 	return r.find(func(m *Member) bool { return m.Number == n })
 }
 
@@ -59,7 +59,7 @@ func (r *roster) is(p *troupev1.CatalogProcess) (*Member, Refusal) {
 }
 
 // dropCopies removes the copies that a member has of others' logs.
-func (r *roster) dropReplicasOn(by directory.Number) {
+func (r *roster) dropReplicasOn(by directory.MemberNumber) {
 	for i := range r.members {
 		r.members[i].dropReplicaOn(by)
 	}

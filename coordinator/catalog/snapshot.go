@@ -24,9 +24,9 @@ func (s *State) Snapshot() []byte {
 	}
 	for _, p := range s.shards {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
-			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.To), Move: p.MoveID,
-			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.Since, Brought: p.Brought,
-			Taken: uint32(p.PromotedFrom), Bare: p.Bare, Home: uint32(p.PreferredPrimary), Holders: encodeHolders(p.Holders), Why: uint32(p.Why),
+			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.MoveTarget), Move: p.MoveID,
+			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, Brought: p.SourceMoveID,
+			Taken: uint32(p.PromotedFrom), Bare: p.UnderReplicated, Home: uint32(p.PreferredPrimary), Holders: encodeHolders(p.SurvivingReplicas), Why: uint32(p.MoveReason),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -44,11 +44,11 @@ func (m *Member) encode() *troupev1.CatalogMember {
 	e := &troupev1.CatalogMember{
 		Id: []byte(m.ID), Name: []byte(m.Name), Zone: []byte(m.Zone), Host: []byte(m.Host),
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
-		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.SlotsPort),
+		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.ClusterModePort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
-		Disk: m.Disk, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
-		StoredAt: uint32(m.StoredAt), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
+		Disk: m.DiskID, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		StoredAt: uint32(m.DiskReplica), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
 	e.Copies, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
@@ -90,10 +90,10 @@ func (s *State) Restore(data []byte) error {
 		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxIncarnationID {
 			return errors.New("restore catalog: a member makes no sense")
 		}
-		m.Number, m.Leaving, m.Restarting, m.past = directory.Number(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
+		m.Number, m.Leaving, m.Restarting, m.past = directory.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.enter(v.GetDown(), v.GetSince(), 0)
 		m.turned, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
-		m.StoredAt, m.TruncateAt = directory.Number(v.GetStoredAt()), v.GetRewind()
+		m.DiskReplica, m.TruncateAt = directory.MemberNumber(v.GetStoredAt()), v.GetRewind()
 		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
@@ -125,7 +125,7 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxIncarnationID {
 			return false
 		}
-		set[i] = directory.Replica{Member: directory.Number(c.GetMember()), IncarnationID: directory.IncarnationID(c.GetProcess())}
+		set[i] = directory.Replica{Member: directory.MemberNumber(c.GetMember()), IncarnationID: directory.IncarnationID(c.GetProcess())}
 	}
 	return true
 }
@@ -137,9 +137,9 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
-			Primary: directory.Number(v.GetOwner()), Epoch: v.GetEpoch(), To: directory.Number(v.GetTo()), MoveID: v.GetMove(),
-			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), Since: v.GetSince(), Brought: v.GetBrought(),
-			PromotedFrom: directory.IncarnationID(v.GetTaken()), Bare: v.GetBare(), PreferredPrimary: directory.Number(v.GetHome()), Holders: held, Why: uint8(v.GetWhy()),
+			Primary: directory.MemberNumber(v.GetOwner()), Epoch: v.GetEpoch(), MoveTarget: directory.MemberNumber(v.GetTo()), MoveID: v.GetMove(),
+			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetBrought(),
+			PromotedFrom: directory.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: directory.MemberNumber(v.GetHome()), SurvivingReplicas: held, MoveReason: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}

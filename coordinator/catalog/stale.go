@@ -15,7 +15,7 @@ import (
 type replicaSet = [directory.MaxReplicationFactor - 1]directory.Replica
 
 // without returns the set without the replica on a member.
-func without(set replicaSet, member directory.Number) (rest replicaSet) {
+func without(set replicaSet, member directory.MemberNumber) (rest replicaSet) {
 	copy(rest[:], slices.DeleteFunc(set[:], func(c directory.Replica) bool { return c.Member == member }))
 	return rest
 }
@@ -51,7 +51,7 @@ func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
 // staleHeirFirst returns the stale replica to promote before m's next process joins, or nil if there is none or the
 // new process may have the data itself.
 func (s *State) staleHeirFirst(m *Member, join *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
-	if m.Disk != 0 || len(join.GetKept()) > 0 {
+	if m.DiskID != 0 || len(join.GetKept()) > 0 {
 		return nil
 	}
 	return s.staleHeir(m, fit)

@@ -77,7 +77,7 @@ func (s *State) Assignment(i int) directory.Assignment { return s.shards[i].Assi
 func (s *State) Paused() bool { return s.paused }
 
 // Owned returns how many shards a member has.
-func (s *State) Owned(n directory.Number) (count int) {
+func (s *State) Owned(n directory.MemberNumber) (count int) {
 	for i := range s.shards {
 		if s.shards[i].Primary == n {
 			count++
@@ -93,7 +93,7 @@ func (s *State) Topology(slots *directory.Slots, self string, leader uint64, vot
 		panic("catalog: a directory of another number of shards")
 	}
 	d := &directory.Topology{
-		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, Cluster: s.cluster, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
+		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.cluster, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}
@@ -102,7 +102,7 @@ func (s *State) Topology(slots *directory.Slots, self string, leader uint64, vot
 	for i := range s.members {
 		m := &s.members[i]
 		d.Members[i] = m.Member
-		d.Mixed = d.Mixed || m.Incarnation != 0 && m.Commands != running.Commands
+		d.MixedVersions = d.MixedVersions || m.Incarnation != 0 && m.Commands != running.Commands
 		if m.ID == self {
 			d.Self = m.Number
 		}

@@ -39,7 +39,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.Disk = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has kept data") {
-			Keep(join, []directory.Kept{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), Move: assigned.Brought}})
+			Keep(join, []directory.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
 		}
 		return join
 	case 2:
@@ -78,10 +78,10 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	if other == nil {
 		other = &s.Members()[0]
 	}
-	var has []directory.Kept
+	var has []directory.StoredShard
 	for i := range s.Shards() {
 		if rapid.IntRange(0, 9).Draw(t, "has") > 0 {
-			has = append(has, directory.Kept{Shard: i, Epoch: s.Assignment(i).Epoch})
+			has = append(has, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
 	primary := *who
@@ -98,7 +98,7 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	case 6, 7:
 		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
-		has = slices.DeleteFunc(has, func(k directory.Kept) bool { return s.Assignment(k.Shard).Primary != who.Number })
+		has = slices.DeleteFunc(has, func(k directory.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
 		return NewHandOver(who, other.incarnationRef(), has, rapid.Bool().Draw(t, "lent"))
 	}
 	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
@@ -219,9 +219,9 @@ func TestDirectory(t *testing.T) {
 	apply(NewLead(7))
 	move := apply(NewMoveBegin(1, 1, id("b"))).Move
 	apply(NewDown(s.ByID(id("c")), 7, nil, 30))
-	slots := directory.Even(2)
+	slots := directory.EvenSlots(2)
 	got := s.Topology(slots, id("b"), 'a', []uint64{'c', 'a', 99})
-	member := func(n directory.Number, l string) directory.Member {
+	member := func(n directory.MemberNumber, l string) directory.Member {
 		m := someone(l, 1, 0).Member
 		m.Number, m.IncarnationID, m.Since = n, directory.IncarnationID(n), 1
 		return m
@@ -229,10 +229,10 @@ func TestDirectory(t *testing.T) {
 	down := member(3, "c")
 	down.State, down.Since = directory.Down, 30
 	want := &directory.Topology{
-		Slots: slots, Epoch: 6, ClusterID: id("c"), Cluster: "the cluster", Self: 2,
+		Slots: slots, Epoch: 6, ClusterID: id("c"), ClusterName: "the cluster", Self: 2,
 		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
-		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, Since: 1}, {Primary: 1, Epoch: 1, Since: 1, To: 2, MoveID: move}},
-		Leader:      1, Voters: []directory.Number{1, 3}, LastIncarnationID: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
+		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move}},
+		Leader:      1, Voters: []directory.MemberNumber{1, 3}, LastIncarnationID: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)

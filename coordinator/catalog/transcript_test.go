@@ -21,7 +21,7 @@ func id(letter string) string { return strings.Repeat(letter, 40) }
 func someone(letter string, incarnation, raft uint64) Member {
 	return Member{RaftID: raft, Member: directory.Member{
 		ID: id(letter), Name: "node-" + letter, Zone: "z", Host: "h" + letter, ClientPort: 1, GossipPort: 2,
-		ActorPort: 3, PeerPort: 4, Endpoints: directory.Endpoints{SlotsPort: 5}, Incarnation: incarnation,
+		ActorPort: 3, PeerPort: 4, Endpoints: directory.Endpoints{ClusterModePort: 5}, Incarnation: incarnation,
 	}}
 }
 
@@ -95,10 +95,10 @@ func (a args) loads(s *State) *Loads {
 }
 
 // kept reads kept=shard:epoch,shard:m7, where 7 is a move.
-func (a args) kept() (kept []directory.Kept) {
+func (a args) kept() (kept []directory.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["kept"], ",") {
-		var k directory.Kept
-		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.Move); n == 2 {
+		var k directory.StoredShard
+		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.MoveID); n == 2 {
 			kept = append(kept, k)
 		} else if n, _ := fmt.Sscanf(pair, "%d:%d", &k.Shard, &k.Epoch); n == 2 {
 			kept = append(kept, k)
@@ -110,7 +110,7 @@ func (a args) kept() (kept []directory.Kept) {
 func (p *play) member(a args) Member {
 	letter := a.word(0)
 	m := someone(letter, a.number("inc", 1), a.number("raft", uint64(letter[0])))
-	m.Disk, m.Witness = a.number("disk", 0), a.number("witness", 0) == 1
+	m.DiskID, m.Witness = a.number("disk", 0), a.number("witness", 0) == 1
 	if v, ok := a.values["host"]; ok {
 		m.Host = v
 	}
@@ -275,28 +275,28 @@ func show(s *State) string {
 	}
 	for _, f := range s.previous {
 		fmt.Fprintf(&b, "process %d was member %d", f.IncarnationID, f.Member)
-		if f.As != 0 {
-			fmt.Fprintf(&b, " as %d by the log of %d", f.As, f.Log)
+		if f.ResolvedAs != 0 {
+			fmt.Fprintf(&b, " as %d by the log of %d", f.ResolvedAs, f.SourceLog)
 		}
 		b.WriteByte('\n')
 	}
 	for i := range s.Shards() {
 		p := s.Assignment(i)
 		fmt.Fprintf(&b, "shard %d owner %d epoch %d", i, p.Primary, p.Epoch)
-		if p.Since != p.Epoch {
-			fmt.Fprintf(&b, " since %d", p.Since)
+		if p.SinceEpoch != p.Epoch {
+			fmt.Fprintf(&b, " since %d", p.SinceEpoch)
 		}
 		if p.PromotedFrom != 0 {
 			fmt.Fprintf(&b, " taken from process %d", p.PromotedFrom)
 		}
-		if p.Bare {
+		if p.UnderReplicated {
 			b.WriteString(" bare")
 		}
 		if p.PreferredPrimary != 0 {
 			fmt.Fprintf(&b, " lent by %d", p.PreferredPrimary)
 		}
-		if p.To != 0 {
-			fmt.Fprintf(&b, " to %d move %d", p.To, p.MoveID)
+		if p.MoveTarget != 0 {
+			fmt.Fprintf(&b, " to %d move %d", p.MoveTarget, p.MoveID)
 		}
 		if p.LostAt != 0 {
 			fmt.Fprintf(&b, " lost %d keys at %d", p.LostKeys, p.LostAt)

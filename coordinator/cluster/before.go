@@ -29,7 +29,7 @@ func (h *nodeDir) begin(incarnation uint64) (ended uint64, err error) {
 		return 0, nil
 	}
 	name := filepath.Join(h.dir, processFile)
-	now, was := incarnationRecord{incarnation, clock.Boot()}, incarnationRecord{}
+	now, was := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
 	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &was) == nil && was.Boot == now.Boot && now.Boot != "" {
 		ended = was.Incarnation
 	}

@@ -121,7 +121,7 @@ func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error 
 	if err := c.membership.SetClusterID(origin); err != nil {
 		return fmt.Errorf("tell others of the cluster: %w", err)
 	}
-	c.membership.SetKnown(c.known)
+	c.membership.SetKnownAddrs(c.known)
 	c.done.Go(c.heart)
 	if c.o.Dir != "" {
 		c.done.Go(c.noteKeys)
@@ -247,12 +247,12 @@ func (c *Cluster) epoch() (epoch uint64) {
 
 // me describes this node, for its entry into the catalog.
 func (c *Cluster) me() catalog.Member {
-	can := directory.Abilities{Commands: c.o.Commands, Witness: c.o.Witness}
+	can := directory.Capabilities{Commands: c.o.Commands, Witness: c.o.Witness}
 	if c.o.Disk != nil {
-		can.Disk = c.o.Disk.ID()
+		can.DiskID = c.o.Disk.ID()
 	}
 	return catalog.Member{RaftID: c.id.RaftID, Member: directory.Member{
-		ID: c.id.ID, Name: c.o.Name, Zone: c.o.Zone, Host: c.o.Host, Incarnation: c.incarnation, Abilities: can,
+		ID: c.id.ID, Name: c.o.Name, Zone: c.o.Zone, Host: c.o.Host, Incarnation: c.incarnation, Capabilities: can,
 		ClientPort: c.o.ClientPort, Endpoints: c.o.Endpoints, GossipPort: c.membership.Self().GossipPort,
 		ActorPort: c.transport.Port(), PeerPort: c.o.PeerPort,
 	}}

@@ -17,7 +17,7 @@ var errIncarnationEnded = errors.New("the process is over")
 // From before the call until DropCopy has returned nothing counts as safe that is not there. It returns once the catalog has
 // it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
 // shard, or has one under another epoch by now.
-func (c *Cluster) AddReplica(ctx context.Context, at directory.Replica, has []directory.Kept) error {
+func (c *Cluster) AddReplica(ctx context.Context, at directory.Replica, has []directory.StoredShard) error {
 	return c.agree(ctx, at, func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(me, by, has)
 	})
@@ -40,7 +40,7 @@ func (c *Cluster) DropReplica(ctx context.Context, at directory.Replica, alone, 
 
 // Cover says that all copies of this node's log have the data of these shards, under their present epochs. If the copies change
 // meanwhile it may have no effect: a newer directory comes then, by which the shards are Bare still.
-func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
+func (c *Cluster) Cover(ctx context.Context, has []directory.StoredShard) error {
 	m, ok := c.store.member()
 	if !ok || m.Incarnation != c.incarnation {
 		return errIncarnationEnded
@@ -54,7 +54,7 @@ func (c *Cluster) Cover(ctx context.Context, has []directory.Kept) error {
 // HandOver gives shards with these epochs, which nobody may serve now, to a process that has all of them by a copy of this node's
 // log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
 // the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
-func (c *Cluster) HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool, follow func(epoch uint64)) error {
+func (c *Cluster) HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool, follow func(epoch uint64)) error {
 	err := c.agree(ctx, to, func(me *catalog.Member, by catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewHandOver(me, by, shards, lent)
 	})
@@ -85,7 +85,7 @@ func (c *Cluster) agree(ctx context.Context, at directory.Replica, entry func(me
 			switch {
 			case me == nil || me.Incarnation != c.incarnation:
 			case by == nil || by.IncarnationID != at.IncarnationID || by.Incarnation == 0:
-				if err = errReplicaEnded; me.StoredAt != 0 { // a copy on a disk counts until it is dropped
+				if err = errReplicaEnded; me.DiskReplica != 0 { // a copy on a disk counts until it is dropped
 					e, err, over = catalog.NewReplicaDrop(me, catalog.IncarnationRef{}, false), nil, true
 				}
 			default:

@@ -10,18 +10,18 @@ import (
 )
 
 // has returns all shards of a node with their epochs, as a copy of all its data has them.
-func (n *node) has() (all []directory.Kept) {
+func (n *node) has() (all []directory.StoredShard) {
 	d := n.Topology()
 	for i, p := range d.Assignments {
 		if p.Primary == d.Self {
-			all = append(all, directory.Kept{Shard: i, Epoch: p.Epoch})
+			all = append(all, directory.StoredShard{Shard: i, Epoch: p.Epoch})
 		}
 	}
 	return all
 }
 
 func (n *node) process() directory.Replica {
-	me := n.Topology().Me()
+	me := n.Topology().LocalMember()
 	return directory.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
 }
 
@@ -40,7 +40,7 @@ func (g *group) still() {
 		g.t.Fatal(err)
 	}
 	g.all("no moves", func(n *node) bool {
-		return !slices.ContainsFunc(n.Topology().Assignments, func(p directory.Assignment) bool { return p.To != 0 })
+		return !slices.ContainsFunc(n.Topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 })
 	})
 }
 
@@ -65,7 +65,7 @@ func TestTakeOver(t *testing.T) {
 	if err := lost.AddReplica(within(t), other.process(), lost.has()[1:]); !errors.Is(err, catalog.ShardMissing) {
 		t.Error("a copy without a shard:", err)
 	}
-	was := lost.Topology().Me()
+	was := lost.Topology().LocalMember()
 	g.cut(lost, true)
 	taken := func(n *node) bool {
 		d := n.Topology()
@@ -73,7 +73,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
 	d := heir.Topology()
-	if responses, as := d.Heir(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
+	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := heir.Cover(within(t), heir.has()); err != nil {
@@ -90,7 +90,7 @@ func TestTakeOver(t *testing.T) {
 	o := g.again(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Topology().Me(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
+	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
 		t.Errorf("%+v was %+v", now, was)
 	}
 	g.oneCluster(3)

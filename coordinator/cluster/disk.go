@@ -16,7 +16,7 @@ import (
 // catalog compares that with the epochs of its shards.
 
 // kept returns what the node says of its data when it joins. Once it runs, that is what it had as a member.
-func (c *Cluster) storedShards() (all []directory.Kept) {
+func (c *Cluster) storedShards() (all []directory.StoredShard) {
 	switch runs := c.hooks.Load() != nil; {
 	case c.o.Disk == nil && (runs || !c.before.brought):
 		return nil
@@ -27,7 +27,7 @@ func (c *Cluster) storedShards() (all []directory.Kept) {
 		m := s.ByID(c.id.ID)
 		for i := range s.Shards() {
 			if p := s.Assignment(i); m != nil && p.Primary == m.Number {
-				all = append(all, directory.Kept{Shard: i, Epoch: p.Epoch})
+				all = append(all, directory.StoredShard{Shard: i, Epoch: p.Epoch})
 			}
 		}
 	})
@@ -56,7 +56,7 @@ func (c *Cluster) claimHanded(ctx context.Context) (sought []int) {
 	var all map[directory.IncarnationID]map[int]uint64
 	disk, has := c.o.Disk.ID(), c.o.Disk.Kept()
 	c.store.with(func(s *catalog.State) {
-		if m := s.ByID(c.id.ID); m != nil && m.Disk == disk && m.Incarnation != c.incarnation {
+		if m := s.ByID(c.id.ID); m != nil && m.DiskID == disk && m.Incarnation != c.incarnation {
 			all = unopened(s, m.Number, has)
 		}
 	})
@@ -70,14 +70,14 @@ func (c *Cluster) claimHanded(ctx context.Context) (sought []int) {
 }
 
 // keptAfter is kept, with the word that the disk lacks those of the sought shards which claimHanded has not found.
-func (c *Cluster) storedShardsAfterSearch(sought []int) []directory.Kept {
+func (c *Cluster) storedShardsAfterSearch(sought []int) []directory.StoredShard {
 	all := c.storedShards()
 	c.store.with(func(s *catalog.State) {
 		for _, i := range sought {
 			a := s.Assignment(i)
-			all = slices.DeleteFunc(all, func(k directory.Kept) bool { return k.Shard == i && !a.IsIn(k) })
-			if !slices.ContainsFunc(all, func(k directory.Kept) bool { return k.Shard == i }) {
-				all = append(all, directory.Kept{Shard: i})
+			all = slices.DeleteFunc(all, func(k directory.StoredShard) bool { return k.Shard == i && !a.Matches(k) })
+			if !slices.ContainsFunc(all, func(k directory.StoredShard) bool { return k.Shard == i }) {
+				all = append(all, directory.StoredShard{Shard: i})
 			}
 		}
 	})
@@ -85,12 +85,12 @@ func (c *Cluster) storedShardsAfterSearch(sought []int) []directory.Kept {
 }
 
 // unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.
-func unopened(s *catalog.State, n directory.Number, has []directory.Kept) map[directory.IncarnationID]map[int]uint64 {
+func unopened(s *catalog.State, n directory.MemberNumber, has []directory.StoredShard) map[directory.IncarnationID]map[int]uint64 {
 	all := map[directory.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
 		a := s.Assignment(i)
-		is := func(k directory.Kept) bool { return k.Shard == i && a.IsIn(k) }
-		if a.Primary != n || !a.HandedOver() || !a.Bare || slices.ContainsFunc(has, is) {
+		is := func(k directory.StoredShard) bool { return k.Shard == i && a.Matches(k) }
+		if a.Primary != n || !a.FromSwitchover() || !a.UnderReplicated || slices.ContainsFunc(has, is) {
 			continue
 		}
 		if all[a.PromotedFrom] == nil {

@@ -44,7 +44,7 @@ func (g *group) spread() {
 		n := g.up()[0]
 		d, moving := n.Topology(), false
 		for i, p := range d.Assignments {
-			if p.To != 0 { // nobody here has data to move
+			if p.MoveTarget != 0 { // nobody here has data to move
 				moving = true
 				commitMove(within(g.t), n, d, i, g.up())
 			}
@@ -96,7 +96,7 @@ func TestAllComeBack(t *testing.T) {
 		t.Errorf("shards %v were lost", gone)
 	}
 	for i, p := range now.Assignments {
-		if w := was.Assignments[i]; p.Primary != w.Primary || p.Since != w.Since || p.Epoch <= w.Epoch {
+		if w := was.Assignments[i]; p.Primary != w.Primary || p.SinceEpoch != w.SinceEpoch || p.Epoch <= w.Epoch {
 			t.Errorf("shard %d was %+v, is %+v", i, w, p)
 		}
 	}
@@ -119,11 +119,11 @@ func handUnopened(t *testing.T) error {
 	g.voters(3)
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
-	d, at := from.Topology(), to.Topology().Me()
+	d, at := from.Topology(), to.Topology().LocalMember()
 	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
-	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.Me().IncarnationID}
-	gift := []directory.Kept{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
+	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.LocalMember().IncarnationID}
+	gift := []directory.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
 	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
@@ -322,7 +322,7 @@ func TestRecoverAtStart(t *testing.T) {
 	slices.SortFunc(g.nodes, func(a, b *node) int { // the one without a vote is the first
 		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
 	})
-	ours := []directory.Number{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
+	ours := []directory.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
 	left := []*node{newNode(g.nodes[0].o), newNode(g.nodes[1].o)}
 	for _, n := range g.nodes {
 		n.stop()
@@ -384,11 +384,11 @@ func TestRebuild(t *testing.T) {
 	}
 	g.add(n)
 	now := n.Topology()
-	if id, r := n.store.origin(); id != was.ClusterID || r.Times != 1 || now.ClusterID == was.ClusterID {
-		t.Errorf("cluster %s was %s, %d recoveries of %s", now.ClusterID, was.ClusterID, r.Times, id)
+	if id, r := n.store.origin(); id != was.ClusterID || r.Count != 1 || now.ClusterID == was.ClusterID {
+		t.Errorf("cluster %s was %s, %d recoveries of %s", now.ClusterID, was.ClusterID, r.Count, id)
 	}
 	for i, p := range now.Assignments {
-		if !p.IsIn(directory.Kept{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
+		if !p.Matches(directory.StoredShard{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
 		}
 	}

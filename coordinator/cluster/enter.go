@@ -52,7 +52,7 @@ func (c *Cluster) become(ctx, background context.Context) error {
 		if c.isOrphan() {
 			c.joining.Store(&c.id.Cluster)
 		}
-		c.membership.Forget()
+		c.membership.ResetClusterID()
 	}
 }
 
@@ -171,13 +171,13 @@ func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []strin
 	members := c.membership.Members()
 	newest := 0 // older ones do not know yet that the cluster was recovered, or are not in it
 	for _, m := range members {
-		newest = max(newest, m.Recovery.Times)
+		newest = max(newest, m.Recovery.Count)
 	}
 	for _, m := range members {
-		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == c.id.ID || m.Recovery.Times < newest {
+		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == c.id.ID || m.Recovery.Count < newest {
 			continue
 		}
-		now := m.ClusterNow()
+		now := m.CurrentClusterID()
 		c.joining.Store(&now)
 		r, err := c.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
 		if err == nil {

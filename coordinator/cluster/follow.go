@@ -19,7 +19,7 @@ type follower struct {
 	flushed  *uint64             // that of the last flush of scripts, nil: not looked yet
 	// suspected are the members that the hooks were last told to be silent, and silent the addresses that the transport
 	// must not use.
-	suspected map[directory.Number]bool
+	suspected map[directory.MemberNumber]bool
 	silent    map[string]bool
 	deposed   bool // the hooks know
 }
@@ -28,7 +28,7 @@ type follower struct {
 func (c *Cluster) Run(h Hooks) {
 	h.complete()
 	f := &follower{
-		c: c, hooks: &h, settings: ^uint64(0), suspected: map[directory.Number]bool{}, silent: map[string]bool{},
+		c: c, hooks: &h, settings: ^uint64(0), suspected: map[directory.MemberNumber]bool{}, silent: map[string]bool{},
 	}
 	f.look()
 	c.hooks.Store(&h)
@@ -89,10 +89,10 @@ func (f *follower) look() {
 	if f.last == nil || d.Epoch > f.last.Epoch {
 		if f.last == nil || d.ClusterID != f.last.ClusterID {
 			origin, r := f.c.store.origin()
-			if r.Times > 0 {
+			if r.Count > 0 {
 				f.c.membership.SetRecovery(r)
 			}
-			if err := f.c.nodeDir.settle(&f.c.id, origin, r.Times, d.Shards()); err != nil {
+			if err := f.c.nodeDir.settle(&f.c.id, origin, r.Count, d.Shards()); err != nil {
 				f.c.o.Logger.Error("cannot note in --dir which cluster this node is in", "error", err)
 			}
 		}
@@ -149,7 +149,7 @@ func (f *follower) flush() {
 // enough. For control messages only gossip counts, as a member needs them to come back. A member that has left
 // and has no shards is not suspected: it still answers what it was asked, and gets nothing more.
 func (f *follower) judge(d *directory.Topology) {
-	silent, suspected := map[string]bool{}, map[directory.Number]bool{}
+	silent, suspected := map[string]bool{}, map[directory.MemberNumber]bool{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self {
 			gone := f.c.nodes.gone(m.ID)
@@ -200,9 +200,9 @@ func (f *follower) tell(d *directory.Topology) {
 			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", owned(f.last, m.Number))
 		case down && was != directory.Down && owned(d, m.Number) == 0:
 			log.Warn("a node is down: it has no shards", "node", m.Name)
-		case down && was != directory.Down && d.Survives(m.Number):
+		case down && was != directory.Down && d.CanFailOver(m.Number):
 			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", owned(d, m.Number))
-		case down && was != directory.Down && m.Disk != 0:
+		case down && was != directory.Down && m.DiskID != 0:
 			log.Warn("a node is down: its shards are served again when it is back, with the data that it has on its disk",
 				"node", m.Name, "shards", owned(d, m.Number))
 		case down && was != directory.Down:
@@ -223,7 +223,7 @@ func (f *follower) tell(d *directory.Topology) {
 
 // tellTaken logs the takeovers since the last directory.
 func (f *follower) logFailovers(d *directory.Topology) {
-	name := func(n directory.Number) string {
+	name := func(n directory.MemberNumber) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
 		}
@@ -232,7 +232,7 @@ func (f *follower) logFailovers(d *directory.Topology) {
 	for _, t := range d.Failovers {
 		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
 			f.c.o.Logger.Warn("a node has taken over the shards of another one, of which it has a copy", "node", name(t.To), "from", name(t.From),
-				"shards", t.Shards, "silent", time.Duration(t.Silent)*time.Millisecond)
+				"shards", t.Shards, "silent", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }
@@ -263,7 +263,7 @@ func (f *follower) tellMembers(d *directory.Topology) {
 	}
 }
 
-func owned(d *directory.Topology, n directory.Number) (shards int) {
+func owned(d *directory.Topology, n directory.MemberNumber) (shards int) {
 	for _, p := range d.Assignments {
 		if p.Primary == n {
 			shards++

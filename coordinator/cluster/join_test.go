@@ -17,7 +17,7 @@ func TestFoundAlone(t *testing.T) {
 	g := newGroup(t)
 	n := g.found()
 	d := n.Topology()
-	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 || d.Cluster != g.name {
+	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 || d.ClusterName != g.name {
 		t.Fatalf("%+v", d)
 	}
 	if !n.serves() {
@@ -262,7 +262,7 @@ func TestDouble(t *testing.T) {
 			if err := second.boot(within(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" runs already, at 127.0.0.1:600") {
 				t.Fatalf("a second node of one name: %v", err)
 			}
-			if !n.serves() || n.Topology().Me().Incarnation != n.incarnation {
+			if !n.serves() || n.Topology().LocalMember().Incarnation != n.incarnation {
 				t.Error("the first one has lost its place")
 			}
 		}

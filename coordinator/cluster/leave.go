@@ -103,7 +103,7 @@ func (c leaver) begin(ctx context.Context) error {
 func (c leaver) mustStay() bool {
 	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		return m.Takes() || m.State == directory.Leaving && m.Number < d.Self && owned(d, m.Number) > 0
+		return m.AcceptsShards() || m.State == directory.Leaving && m.Number < d.Self && owned(d, m.Number) > 0
 	})
 }
 
@@ -125,7 +125,7 @@ func (c leaver) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 		if c.hasLease() {
 			led = time.Now()
 		}
-		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.To != 0 }) || c.Owned() == 0 {
+		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 }) || c.Owned() == 0 {
 			moved = time.Now()
 		}
 		switch {
@@ -182,7 +182,7 @@ func (c *Cluster) Owned() (n int) {
 }
 
 // Drain makes a member give its shards to the others.
-func (c *Cluster) Drain(ctx context.Context, n directory.Number) error {
+func (c *Cluster) Drain(ctx context.Context, n directory.MemberNumber) error {
 	m, err := c.memberID(n)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (c *Cluster) Drain(ctx context.Context, n directory.Number) error {
 
 // Forget ends the membership of a member that is down. Its shards open elsewhere,
 // empty.
-func (c *Cluster) Remove(ctx context.Context, n directory.Number) error {
+func (c *Cluster) Remove(ctx context.Context, n directory.MemberNumber) error {
 	id, err := c.memberID(n)
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (c *Cluster) Remove(ctx context.Context, n directory.Number) error {
 var errLessSafe = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
 
 // Move begins to move a shard. It waits a few seconds for the copies of a member that has just come.
-func (c *Cluster) Move(ctx context.Context, shard int, to directory.Number) error {
+func (c *Cluster) Move(ctx context.Context, shard int, to directory.MemberNumber) error {
 	id, err := c.memberID(to)
 	if err != nil {
 		return err
@@ -249,7 +249,7 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 		return nil, catalog.UnknownShard
 	}
 	a := s.Assignment(shard)
-	if to := s.ByID(id); to != nil && to.Takes() && a.To == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
+	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
 		return nil, errLessSafe
 	}
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
@@ -289,7 +289,7 @@ func (c *Cluster) Script(sha string) (body string, ok bool) {
 	return body, ok
 }
 
-func (c *Cluster) memberID(n directory.Number) (id string, err error) {
+func (c *Cluster) memberID(n directory.MemberNumber) (id string, err error) {
 	c.store.with(func(s *catalog.State) {
 		if m := s.ByNumber(n); m != nil {
 			id = m.ID

@@ -24,7 +24,7 @@ func (g *group) carry() {
 			for {
 				d := n.Topology()
 				for i, p := range d.Assignments {
-					if p.To != 0 && p.Primary == d.Self {
+					if p.MoveTarget != 0 && p.Primary == d.Self {
 						commitMove(within(g.t), n, d, i, nodes)
 					}
 				}

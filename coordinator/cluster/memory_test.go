@@ -16,7 +16,7 @@ import (
 type memory struct {
 	mu   sync.Mutex
 	id   uint64
-	kept map[int]directory.Kept
+	kept map[int]directory.StoredShard
 	// arrived are the moves whose data it has, though its node has not heard that they were committed.
 	arrived map[int]directory.Assignment
 	aside   int // how often it was set aside
@@ -25,7 +25,7 @@ type memory struct {
 }
 
 func newMemory() *memory {
-	return &memory{id: newRaftID(), kept: map[int]directory.Kept{}, arrived: map[int]directory.Assignment{}}
+	return &memory{id: newRaftID(), kept: map[int]directory.StoredShard{}, arrived: map[int]directory.Assignment{}}
 }
 
 func (m *memory) ID() uint64 {
@@ -34,12 +34,12 @@ func (m *memory) ID() uint64 {
 	return m.id
 }
 
-func (m *memory) Kept() []directory.Kept {
+func (m *memory) Kept() []directory.StoredShard {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := maps.Clone(m.kept)
 	for i, begun := range m.arrived {
-		all[i] = directory.Kept{Shard: i, Move: begun.MoveID}
+		all[i] = directory.StoredShard{Shard: i, MoveID: begun.MoveID}
 	}
 	return slices.Collect(maps.Values(all))
 }
@@ -48,7 +48,7 @@ func (m *memory) SetAside() (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.aside++
-	m.id, m.kept = newRaftID(), map[int]directory.Kept{}
+	m.id, m.kept = newRaftID(), map[int]directory.StoredShard{}
 	clear(m.arrived)
 	return fmt.Sprint("aside-", m.aside), nil
 }
@@ -60,7 +60,7 @@ func (m *memory) Handed(by directory.IncarnationID, epochs map[int]uint64) error
 	defer m.mu.Unlock()
 	for n, epoch := range epochs {
 		if slices.Contains(m.stored, by) {
-			m.kept[n] = directory.Kept{Shard: n, Epoch: epoch}
+			m.kept[n] = directory.StoredShard{Shard: n, Epoch: epoch}
 		}
 	}
 	return nil
@@ -78,7 +78,7 @@ func (m *memory) follow(d *directory.Topology) {
 	clear(m.kept)
 	for i, p := range d.Assignments {
 		if p.Primary == d.Self {
-			m.kept[i] = directory.Kept{Shard: i, Epoch: p.Epoch}
+			m.kept[i] = directory.StoredShard{Shard: i, Epoch: p.Epoch}
 		}
 		if begun, ok := m.arrived[i]; ok && p.Epoch > begun.Epoch {
 			delete(m.arrived, i)
@@ -91,7 +91,7 @@ func (m *memory) follow(d *directory.Topology) {
 func commitMove(ctx context.Context, by *node, d *directory.Topology, shard int, nodes []*node) {
 	begun := d.Assignments[shard]
 	for _, n := range nodes {
-		if m, ok := n.o.Disk.(*memory); ok && n.o.Name == d.Member(begun.To).Name {
+		if m, ok := n.o.Disk.(*memory); ok && n.o.Name == d.Member(begun.MoveTarget).Name {
 			m.mu.Lock()
 			if m.kept[shard].Epoch <= begun.Epoch { // else d is old, and the shard is there
 				m.arrived[shard] = begun

@@ -89,8 +89,8 @@ func (d *decoder) below(limit int) int {
 	return int(v)
 }
 
-func (d *decoder) member() directory.Number {
-	return directory.Number(d.below(directory.MaxMembers + 1))
+func (d *decoder) member() directory.MemberNumber {
+	return directory.MemberNumber(d.below(directory.MaxMembers + 1))
 }
 
 func (d *decoder) text(limit int) string {

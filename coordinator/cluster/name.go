@@ -26,7 +26,7 @@ type errNameTaken struct{ name, addr string }
 // nameTaken returns an errNameTaken if gossip has another node with this name.
 func (c *Cluster) nameTaken() error {
 	e := &errNameTaken{c.o.Name, "another address"}
-	if other := c.membership.Namesake(); other != nil {
+	if other := c.membership.ConflictingNode(); other != nil {
 		e.addr = net.JoinHostPort(other.Addr, strconv.Itoa(other.ClientPort))
 	}
 	return e
@@ -47,7 +47,7 @@ func (c *Cluster) watchName(ctx context.Context, end context.CancelCauseFunc) {
 			return
 		case <-ticker.C:
 		}
-		other := c.membership.Namesake()
+		other := c.membership.ConflictingNode()
 		if other == nil || other.ClusterID == "" && other.Incarnation > c.incarnation {
 			continue
 		}

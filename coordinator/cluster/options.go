@@ -64,7 +64,7 @@ type Disk interface {
 	// ID is the random number of the folder with the data, so that an empty one is told from it; not 0.
 	ID() uint64
 	// Kept returns what is there now, at most one of each shard.
-	Kept() []directory.Kept
+	Kept() []directory.StoredShard
 	// SetAside moves everything out of the way, as the cluster has given it up, and returns where to. From then on
 	// the disk is another one, which is empty. It is called before the node has shards.
 	SetAside() (where string, err error)
@@ -111,7 +111,7 @@ type Hooks struct {
 	// date: see Cluster.Directory.
 	Follow func(*directory.Topology)
 	// Suspect gets whether a member is suspected to be down.
-	Suspect func(n directory.Number, suspected bool)
+	Suspect func(n directory.MemberNumber, suspected bool)
 	// Serve gets the time until which the node may serve its shards, by clock.Now.
 	Serve func(until time.Duration)
 	// Loads returns the sizes of this node's shards, Moves how far its moves of shards to others have come.
@@ -141,7 +141,7 @@ func (h *Hooks) complete() {
 		h.Follow = func(*directory.Topology) {}
 	}
 	if h.Suspect == nil {
-		h.Suspect = func(directory.Number, bool) {}
+		h.Suspect = func(directory.MemberNumber, bool) {}
 	}
 	if h.Serve == nil {
 		h.Serve = func(time.Duration) {}

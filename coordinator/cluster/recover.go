@@ -60,7 +60,7 @@ func (c *Cluster) Missing() (m Missing) {
 // that only if it was on a disk.
 func (c *Cluster) here(m *catalog.Member) bool {
 	now, ok := c.nodes.of(m.ID)
-	return m.ID == c.id.ID || ok && now.Status == membership.Alive && (now.Incarnation == m.Incarnation || m.Disk != 0)
+	return m.ID == c.id.ID || ok && now.Status == membership.Alive && (now.Incarnation == m.Incarnation || m.DiskID != 0)
 }
 
 // Recover makes the cluster go on without the nodes that are not up. Their data is given up.
@@ -193,8 +193,8 @@ func (c *Cluster) successor() (found *membership.Member) {
 		return nil
 	}
 	for _, m := range c.membership.Members() {
-		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Times > times {
-			found, times = &m, m.Recovery.Times
+		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Count > times {
+			found, times = &m, m.Recovery.Count
 		}
 	}
 	return found

@@ -45,7 +45,7 @@ func TestRecover(t *testing.T) {
 	g.voters(5)
 	g.wait("shards on all nodes", func() bool {
 		for i, p := range g.nodes[0].Topology().Assignments {
-			if p.To != 0 { // nobody here has data to move
+			if p.MoveTarget != 0 { // nobody here has data to move
 				_ = g.nodes[0].EndMove(within(t), i, p.MoveID, true)
 			}
 		}

@@ -29,7 +29,7 @@ type Report struct {
 
 // Heard is how long ago, in milliseconds, a member's last heartbeat came.
 type Heard struct {
-	Member directory.Number
+	Member directory.MemberNumber
 	Ago    int64
 	Stall  string // The Stall.What of that heartbeat.
 }

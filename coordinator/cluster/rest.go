@@ -47,7 +47,7 @@ func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 // Alone tells whether no other member that can have shards is up and stays so.
 func (c *Cluster) IsLastMember() bool {
 	return !slices.ContainsFunc(c.store.topology().Members, func(m directory.Member) bool {
-		return m.ID != c.id.ID && m.Takes() && c.nodes.alive(m.ID)
+		return m.ID != c.id.ID && m.AcceptsShards() && c.nodes.alive(m.ID)
 	})
 }
 

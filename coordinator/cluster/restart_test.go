@@ -59,7 +59,7 @@ func TestRestartWithDirectory(t *testing.T) {
 		if n.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
 			t.Fatalf("%+v was %+v; epoch %d was %d", n.id, was, now.Epoch, before.Epoch)
 		}
-		if now.Me().Incarnation == before.Me().Incarnation || now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
+		if now.LocalMember().Incarnation == before.LocalMember().Incarnation || now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
 			t.Error("the catalog does not know that the process is another")
 		}
 		if n.settings["maxmemory"] != "7" {

@@ -107,7 +107,7 @@ type node struct {
 	epochs    []uint64
 	until     time.Duration
 	settings  map[string]string
-	suspected map[directory.Number]bool
+	suspected map[directory.MemberNumber]bool
 	loads     []catalog.ShardLoad
 	moves     []Move
 	deposed   bool
@@ -134,7 +134,7 @@ func boot(ctx context.Context, t testing.TB, o Options) (*node, error) {
 }
 
 func newNode(o Options) *node {
-	return &node{o: o, log: &logs{}, settings: map[string]string{}, suspected: map[directory.Number]bool{}}
+	return &node{o: o, log: &logs{}, settings: map[string]string{}, suspected: map[directory.MemberNumber]bool{}}
 }
 
 func (n *node) boot(ctx context.Context) (err error) {
@@ -159,7 +159,7 @@ func (n *node) watch() Hooks {
 			defer n.mu.Unlock()
 			n.epochs = append(n.epochs, d.Epoch)
 		},
-		Suspect: func(m directory.Number, suspected bool) {
+		Suspect: func(m directory.MemberNumber, suspected bool) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.suspected[m] = suspected

@@ -117,7 +117,7 @@ func (s *store) cluster() (id, name string) {
 func (s *store) origin() (id string, r membership.Recovery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if id, r.Times = s.state.Origin(); r.Times > 0 {
+	if id, r.Count = s.state.Origin(); r.Count > 0 {
 		r.ID, _ = s.state.Cluster()
 	}
 	return id, r
@@ -167,7 +167,7 @@ func (s *store) topology() *directory.Topology {
 		return nil
 	}
 	if s.slots == nil {
-		s.slots = directory.Even(s.state.Shards())
+		s.slots = directory.EvenSlots(s.state.Shards())
 	}
 	return s.state.Topology(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
 }

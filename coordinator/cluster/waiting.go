@@ -20,7 +20,7 @@ func (w Waiting) Topology() *directory.Topology {
 	me := w.c.me().Member
 	me.Number = 1
 	d := &directory.Topology{
-		Slots: directory.Even(w.c.id.Shards), ClusterID: w.c.id.Cluster, Cluster: w.c.o.Cluster, Self: me.Number,
+		Slots: directory.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.o.Cluster, Self: me.Number,
 		Members: []directory.Member{me}, Assignments: make([]directory.Assignment, w.c.id.Shards),
 	}
 	for _, k := range w.c.storedShards() {

@@ -42,7 +42,7 @@ func (c *Cluster) dataNodeStatus() (there, left bool) {
 		now, known := c.nodes.of(m.ID)
 		switch {
 		case m.Witness:
-		case m.Disk != 0 || known && now.Status == membership.Alive && now.Incarnation == m.Incarnation:
+		case m.DiskID != 0 || known && now.Status == membership.Alive && now.Incarnation == m.Incarnation:
 			return true, false
 		default:
 			left = left && known && now.Status == membership.Left

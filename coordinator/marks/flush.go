@@ -24,9 +24,9 @@ func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, erro
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {
-		return m.Disk == 0 || m.State == directory.Down
+		return m.DiskID == 0 || m.State == directory.Down
 	})
-	r := Request{Step: stepOutlast, Mark: catalog.RecoveryPoint{Layout: d.Layout()}}
+	r := Request{Step: stepOutlast, Mark: catalog.RecoveryPoint{Layout: d.LayoutVersion()}}
 	responses, err := askAll(ctx, c, nodes, r)
 	if err == nil {
 		r.Step, r.Mark.Positions = stepSync, positions(nodes, responses)
@@ -35,7 +35,7 @@ func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, erro
 	if err != nil {
 		return Durable{}, err
 	}
-	replicas := map[directory.Number]bool{}
+	replicas := map[directory.MemberNumber]bool{}
 	for i, a := range responses {
 		replicas[nodes[i].Number] = a.Copies
 	}
@@ -43,7 +43,7 @@ func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, erro
 	for i := range d.Members {
 		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n }) {
 			_, synced := replicas[n]
-			kept := slices.DeleteFunc(d.InSync(n), func(m *directory.Member) bool { return !replicas[m.Number] })
+			kept := slices.DeleteFunc(d.InSyncReplicas(n), func(m *directory.Member) bool { return !replicas[m.Number] })
 			is = Durable{is.Primaries && synced, min(is.Replicas, len(kept))}
 		}
 	}

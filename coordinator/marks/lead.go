@@ -89,13 +89,13 @@ func (l *leader) giveUp(ctx context.Context) bool {
 // mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
 func (l *leader) createPoint(ctx context.Context, d *directory.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
-	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.Disk == 0 }) {
+	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.DiskID == 0 }) {
 		return false, errUnmarked
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	last := l.Last()
-	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, Layout: d.Layout()}}
+	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, Layout: d.LayoutVersion()}}
 	responses, err := askAll(ctx, l, nodes, r)
 	if slices.ContainsFunc(responses, func(a Response) bool { return a.Off }) {
 		return false, errUnmarked

@@ -26,7 +26,7 @@ type world struct {
 func newWorld() *world {
 	w := &world{d: &directory.Topology{}, asked: func(int, Request) {}}
 	for i := range 3 {
-		w.d.Members = append(w.d.Members, directory.Member{IncarnationID: directory.IncarnationID(i + 1), Abilities: directory.Abilities{Disk: 1}})
+		w.d.Members = append(w.d.Members, directory.Member{IncarnationID: directory.IncarnationID(i + 1), Capabilities: directory.Capabilities{DiskID: 1}})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
 	}
 	return w

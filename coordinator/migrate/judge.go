@@ -33,9 +33,9 @@ func Judge(begun, now directory.Assignment) Verdict {
 		return Undecided
 	case now.Epoch == begun.Epoch:
 		return Aborted
-	case now.Epoch == begun.Epoch+1 && now.Brought == begun.MoveID && begun.MoveID != 0:
+	case now.Epoch == begun.Epoch+1 && now.SourceMoveID == begun.MoveID && begun.MoveID != 0:
 		return Committed
-	case now.Epoch == begun.Epoch+1 && now.Primary == begun.To && now.HandedOver():
+	case now.Epoch == begun.Epoch+1 && now.Primary == begun.MoveTarget && now.FromSwitchover():
 		return Exchanged
 	}
 	return Void

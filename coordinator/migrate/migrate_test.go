@@ -13,8 +13,8 @@ import (
 // moving is where the shard of these tests is, committed and aborted where it is
 // afterwards.
 var (
-	moving    = directory.Assignment{Primary: 1, Epoch: 5, To: 2, MoveID: 7, LostAt: 3}
-	committed = directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 7, LostAt: 3}
+	moving    = directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7, LostAt: 3}
+	committed = directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7, LostAt: 3}
 	aborted   = directory.Assignment{Primary: 1, Epoch: 5, LostAt: 3}
 )
 
@@ -26,14 +26,14 @@ func TestJudge(t *testing.T) {
 	}{
 		{"the same", moving, Undecided},
 		{"committed", committed, Committed},
-		{"committed, and moving on", directory.Assignment{Primary: 2, Epoch: 6, To: 1, MoveID: 9, Brought: 7}, Committed},
+		{"committed, and moving on", directory.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
 		{"aborted", aborted, Aborted},
-		{"aborted, and another move begun", directory.Assignment{Primary: 1, Epoch: 5, To: 3, MoveID: 9, LostAt: 3}, Aborted},
+		{"aborted, and another move begun", directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
 		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Void},
 		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Void},
-		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, LostAt: 3}, Void},
+		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Void},
 		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Void},
-		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, Since: 6, Brought: 8, PromotedFrom: 4}, Exchanged},
+		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, Exchanged},
 		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Void},
 		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Void},
 	} {

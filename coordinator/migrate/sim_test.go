@@ -42,7 +42,7 @@ type world struct {
 
 // node is one process.
 type node struct {
-	number directory.Number
+	number directory.MemberNumber
 	e      *engine.Engine
 	source *Source
 	target *Target
@@ -52,7 +52,7 @@ type node struct {
 }
 
 type flight struct {
-	to    directory.Number
+	to    directory.MemberNumber
 	bytes []byte
 }
 
@@ -61,7 +61,7 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 	w.assigned = directory.Assignment{Primary: 1, Epoch: 1}
 	w.versions = []directory.Assignment{w.assigned}
 	for n := range 2 {
-		w.nodes[n+1] = &node{number: directory.Number(n + 1), seen: -1}
+		w.nodes[n+1] = &node{number: directory.MemberNumber(n + 1), seen: -1}
 		w.boot(w.nodes[n+1])
 	}
 	return w
@@ -102,7 +102,7 @@ func (w *world) propose(f func()) {
 
 func (w *world) begin() {
 	p := w.assigned
-	p.To, p.MoveID = 3-p.Primary, uint64(len(w.versions))
+	p.MoveTarget, p.MoveID = 3-p.Primary, uint64(len(w.versions))
 	w.changed(p)
 }
 
@@ -112,7 +112,7 @@ func (w *world) commit(move uint64) {
 		return
 	}
 	w.commits++
-	p.Primary, p.To, p.MoveID, p.Brought = p.To, 0, 0, move
+	p.Primary, p.MoveTarget, p.MoveID, p.SourceMoveID = p.MoveTarget, 0, 0, move
 	p.Epoch++
 	w.changed(p)
 }
@@ -123,7 +123,7 @@ func (w *world) abort(move uint64) {
 		return
 	}
 	w.aborts++
-	p.To, p.MoveID = 0, 0
+	p.MoveTarget, p.MoveID = 0, 0
 	w.changed(p)
 }
 
@@ -133,7 +133,7 @@ func (w *world) crash(n *node) {
 	w.crashes++
 	w.boot(n)
 	p := w.assigned
-	p.To, p.MoveID = 0, 0
+	p.MoveTarget, p.MoveID = 0, 0
 	if p.Primary == n.number {
 		p.Epoch++
 		p.LostAt = w.now
@@ -171,7 +171,7 @@ func (w *world) learn(n *node, version int) {
 		w.reopen(n, p)
 		n.source = NewSource(0, p, w.now)
 		w.carry(n, n.source.Begin(w.now))
-	case p.MoveID != 0 && p.To == n.number && n.target == nil:
+	case p.MoveID != 0 && p.MoveTarget == n.number && n.target == nil:
 		n.target = NewTarget(0, p)
 		w.carry(n, n.target.Begin())
 	case p.Primary == n.number:
@@ -205,7 +205,7 @@ func (w *world) carry(n *node, actions []Action) {
 	}
 }
 
-func (w *world) send(to directory.Number, bytes []byte) {
+func (w *world) send(to directory.MemberNumber, bytes []byte) {
 	if w.cut || !w.calm && w.rand.Intn(8) == 0 {
 		return
 	}

@@ -81,7 +81,7 @@ func (s *Source) Move() uint64 { return s.begun.MoveID }
 type Status struct {
 	Shard int
 	Move  uint64
-	To    directory.Number
+	To    directory.MemberNumber
 	Phase string
 	Why   string // why the move was given up
 	engine.Progress
@@ -90,7 +90,7 @@ type Status struct {
 
 // Status returns how far the move has come.
 func (s *Source) Status() Status {
-	return Status{s.shard, s.begun.MoveID, s.begun.To, phaseNames[s.phase], s.why, s.progress, len(s.unacked)}
+	return Status{s.shard, s.begun.MoveID, s.begun.MoveTarget, phaseNames[s.phase], s.why, s.progress, len(s.unacked)}
 }
 
 // Chunk takes the results of engine.ExportChunk, and the progress after it.

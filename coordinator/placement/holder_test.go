@@ -23,7 +23,7 @@ func TestHeirsHaveHolders(t *testing.T) {
 		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(most+1) {
 			sizes = append(sizes, rest%(most+1))
 			for range sizes[zone] {
-				members = append(members, directory.Member{Number: directory.Number(len(members) + 1), Zone: fmt.Sprint(zone), Standing: directory.Standing{State: directory.Up}})
+				members = append(members, directory.Member{Number: directory.MemberNumber(len(members) + 1), Zone: fmt.Sprint(zone), Status: directory.Status{State: directory.Up}})
 			}
 		}
 		for _, m := range members {
@@ -39,11 +39,11 @@ func TestHeirsHaveHolders(t *testing.T) {
 type changing struct{ directory.Topology }
 
 // step makes a member add a partner, or drop one, and tells whether it has.
-func (c *changing) step(self, other directory.Number) bool {
+func (c *changing) step(self, other directory.MemberNumber) bool {
 	c.Self = self
-	me, replica, wanted := c.Me(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
+	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
 	at := directory.Replica{Member: other, IncarnationID: replica.IncarnationID}
-	ready := !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !me.HasInSyncReplica(c.Member(n)) })
+	ready := !slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !me.HasInSyncReplica(c.Member(n)) })
 	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
 		me.InSync[free] = at
@@ -59,7 +59,7 @@ func (c *changing) step(self, other directory.Number) bool {
 func (c *changing) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
 	for more := true; more; {
-		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(directory.Number(1+i/n), directory.Number(1+i%n)) })
+		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(directory.MemberNumber(1+i/n), directory.MemberNumber(1+i%n)) })
 		check()
 	}
 }
@@ -80,9 +80,9 @@ func TestRingTakesMembersIn(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := changing{directory.Topology{ReplicationFactor: 3 + int(seed%3)}}
 		n := c.ReplicationFactor + 1 + random.IntN(4)
-		comes := directory.Number(1 + random.IntN(n))
+		comes := directory.MemberNumber(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
-			c.Members = append(c.Members, directory.Member{Number: directory.Number(i), IncarnationID: directory.IncarnationID(i), Standing: directory.Standing{State: directory.Up}})
+			c.Members = append(c.Members, directory.Member{Number: directory.MemberNumber(i), IncarnationID: directory.IncarnationID(i), Status: directory.Status{State: directory.Up}})
 		}
 		c.Member(comes).State = directory.Down
 		c.settle(random, func() {})

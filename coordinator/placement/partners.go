@@ -10,7 +10,7 @@ import (
 // Partners returns the members that are to have copies of the log of a member's process, count of them or as many as there
 // are that are up, or rest. They are the next ones in a ring of all members, so that each has about as many copies of others. Those in
 // other zones come first, if possible each in its own. Witnesses have no part in that.
-func Replicas(members []directory.Member, self directory.Number, count int) (replicas []directory.Number) {
+func Replicas(members []directory.Member, self directory.MemberNumber, count int) (replicas []directory.MemberNumber) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m directory.Member) bool { return m.Witness }))
 	at := slices.IndexFunc(order, func(m *directory.Member) bool { return m.Number == self })
 	if at < 0 {
@@ -38,7 +38,7 @@ func Replicas(members []directory.Member, self directory.Number, count int) (rep
 // With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
 // at once. So a partner stays until the ring has such a pair for all who rely on it.
 func Dispensable(d *directory.Topology, replica *directory.Member, ready bool) bool {
-	me := d.Me()
+	me := d.LocalMember()
 	switch {
 	case d.ReplicationFactor <= 1:
 		return true
@@ -54,9 +54,9 @@ func Dispensable(d *directory.Topology, replica *directory.Member, ready bool) b
 }
 
 // inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
-func inTheWay(d *directory.Topology, m *directory.Member) directory.Number {
+func inTheWay(d *directory.Topology, m *directory.Member) directory.MemberNumber {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
-	if slices.Contains(m.InSync[:], directory.Replica{}) || !slices.ContainsFunc(wanted, func(n directory.Number) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
+	if slices.Contains(m.InSync[:], directory.Replica{}) || !slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
 		return 0
 	}
 	for _, c := range m.InSync {
@@ -72,7 +72,7 @@ func paired(d *directory.Topology, m *directory.Member) bool {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	for _, n := range wanted {
 		heir := d.Member(n)
-		holds := func(n directory.Number) bool {
+		holds := func(n directory.MemberNumber) bool {
 			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) && heir.HasInSyncReplica(d.Member(n))
 		}
 		if m.HasInSyncReplica(heir) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {

@@ -16,7 +16,7 @@ func some(zones string) (members []directory.Member) {
 			members[len(members)-1].State = directory.Leaving
 			continue
 		}
-		m := directory.Member{Number: directory.Number(len(members) + 1), Zone: string(z | 0x20)}
+		m := directory.Member{Number: directory.MemberNumber(len(members) + 1), Zone: string(z | 0x20)}
 		if z < 'a' {
 			m.State = directory.Down
 		}
@@ -46,7 +46,7 @@ func TestPartners(t *testing.T) {
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
 		members := some(c.members)
-		var got [][]directory.Number
+		var got [][]directory.MemberNumber
 		for i := range members {
 			got = append(got, Replicas(members, members[i].Number, c.copies))
 		}
@@ -69,7 +69,7 @@ func TestPartnersAreSpread(t *testing.T) {
 		for range each {
 			text += "abcd"[:zones]
 		}
-		members, has := some(text), map[directory.Number]int{}
+		members, has := some(text), map[directory.MemberNumber]int{}
 		for i := range members {
 			replicas := Replicas(members, members[i].Number, copies)
 			seen := map[string]bool{members[i].Zone: true}

@@ -16,14 +16,14 @@ const maxLoad = 1 << 48
 
 // Member is a member of the cluster, with what Plan needs to know of it.
 type Member struct {
-	Number directory.Number
+	Number directory.MemberNumber
 	Zone   string
 	State  directory.State
 }
 
 // Shard describes a shard. One that is moving counts as its target's.
 type Shard struct {
-	Primary directory.Number // no member's number: nobody has it
+	Primary directory.MemberNumber // no member's number: nobody has it
 	// Load is its size, in any unit. 0: not known.
 	Load int64
 	// Work is how many commands it runs in a second.
@@ -57,7 +57,7 @@ func (r Reason) String() string {
 // Move gives a shard to another member.
 type Move struct {
 	Shard    int
-	From, To directory.Number
+	From, To directory.MemberNumber
 	Why      Reason
 }
 
@@ -133,7 +133,7 @@ func (p *planner) admit(members []Member) {
 // settle gives nodes the shards that they own. It returns the shards that need an owner, those with the highest load
 // first, so that the others fill the gaps.
 func (p *planner) settle(members []Member) (homeless []Move) {
-	states := map[directory.Number]directory.State{}
+	states := map[directory.MemberNumber]directory.State{}
 	for _, m := range members {
 		states[m.Number] = m.State
 	}
@@ -156,8 +156,8 @@ func (p *planner) settle(members []Member) (homeless []Move) {
 	return homeless
 }
 
-func (p *planner) node(n directory.Number) *node {
-	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n directory.Number) int { return cmp.Compare(a.Number, n) })
+func (p *planner) node(n directory.MemberNumber) *node {
+	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n directory.MemberNumber) int { return cmp.Compare(a.Number, n) })
 	return p.nodes[i]
 }
 

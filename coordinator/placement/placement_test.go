@@ -20,16 +20,16 @@ func apply(shards []Shard, moves []Move) []Shard {
 	return shards
 }
 
-func counts(shards []Shard) map[directory.Number]int {
-	c := map[directory.Number]int{}
+func counts(shards []Shard) map[directory.MemberNumber]int {
+	c := map[directory.MemberNumber]int{}
 	for _, s := range shards {
 		c[s.Primary]++
 	}
 	return c
 }
 
-func loads(shards []Shard) map[directory.Number]int64 {
-	c := map[directory.Number]int64{}
+func loads(shards []Shard) map[directory.MemberNumber]int64 {
+	c := map[directory.MemberNumber]int64{}
 	for _, s := range shards {
 		c[s.Primary] += s.Load
 	}
@@ -37,7 +37,7 @@ func loads(shards []Shard) map[directory.Number]int64 {
 }
 
 // spread returns max-min over the members that are up.
-func spread[N int | int64](of map[directory.Number]N, members []Member) N {
+func spread[N int | int64](of map[directory.MemberNumber]N, members []Member) N {
 	var all []N
 	for _, m := range members {
 		if m.State == directory.Up {
@@ -49,14 +49,14 @@ func spread[N int | int64](of map[directory.Number]N, members []Member) N {
 
 func up(zones ...string) (members []Member) {
 	for i, z := range zones {
-		members = append(members, Member{Number: directory.Number(i + 1), Zone: z})
+		members = append(members, Member{Number: directory.MemberNumber(i + 1), Zone: z})
 	}
 	return members
 }
 
 func owned(owners ...int) (shards []Shard) {
 	for _, o := range owners {
-		shards = append(shards, Shard{Primary: directory.Number(o)})
+		shards = append(shards, Shard{Primary: directory.MemberNumber(o)})
 	}
 	return shards
 }
@@ -114,14 +114,14 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	members := make([]Member, n)
 	for i := range members {
 		members[i] = Member{
-			Number: directory.Number(2*i + 1),
+			Number: directory.MemberNumber(2*i + 1),
 			Zone:   rapid.SampledFrom([]string{"a", "a", "a", "b", "c"}).Draw(t, "zone"),
 			State:  rapid.SampledFrom([]directory.State{directory.Up, directory.Up, directory.Up, directory.Leaving, directory.Down}).Draw(t, "state"),
 		}
 	}
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
 	for i := range shards {
-		shards[i].Primary = directory.Number(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
+		shards[i].Primary = directory.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
 		if loaded {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load"))
 		}
@@ -138,7 +138,7 @@ func someUp(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.State == directory.Up })
 }
 
-func stateOf(members []Member, n directory.Number) (directory.State, bool) {
+func stateOf(members []Member, n directory.MemberNumber) (directory.State, bool) {
 	for _, m := range members {
 		if m.Number == n {
 			return m.State, true

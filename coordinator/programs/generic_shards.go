@@ -419,7 +419,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 					Args: [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, left), o.pattern, o.kind},
 				})
 			}
-			first, count := directory.Range(shard, t.Shards())
+			first, count := directory.SlotRange(shard, t.Shards())
 			from = uint64(first+count) << data.ScanBits
 			if len(steps) == 0 {
 				cursor = from

@@ -68,7 +68,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Cleanup(system.Shutdown)
 	handles := make([]*shard.Handle, shards)
 	for i := range handles {
-		first, count := directory.Range(i, shards)
+		first, count := directory.SlotRange(i, shards)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*localEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
@@ -79,11 +79,11 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		}
 	}
 	for _, h := range handles { // the mailbox starts with a message of its own
-		for !h.Mailbox.TryAcquire() {
+		for !h.Mailbox.TryLock() {
 		}
 		h.Mailbox.Unlock()
 	}
-	n.env = saga.NewEnv(table, directory.Even(shards), handles, Commands())
+	n.env = saga.NewEnv(table, directory.EvenSlots(shards), handles, Commands())
 	n.env.Config.Store(n.config)
 	n.runner = n.env.NewRunner()
 	return n

@@ -28,7 +28,7 @@ type courier struct {
 	reply        string
 }
 
-func (d *courier) SendRequest(_ directory.Number, _ directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Prepare) > 0 {
 		kind = "prepare"

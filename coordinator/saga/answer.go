@@ -112,7 +112,7 @@ func (c *Coordinator) missed(l *link, why engine.ResponseKind) {
 // then the saga need not hold up its era any more.
 func (c *Coordinator) keepFor(away *link) {
 	if away.owed == 0 && away.waiting {
-		_, as := c.env.topology().Heir(away.incarnation)
+		_, as := c.env.topology().Successor(away.incarnation)
 		away.owed = cmp.Or(as, away.incarnation)
 		c.env.Eras.Owe(away.owed, c.era)
 	}

@@ -14,7 +14,7 @@ type Port interface {
 	// Order sends an order to the participant at a member's process, and keeps nothing of it.
 	// It returns the answer if that is known at once, as it is where the participant is on
 	// this node and need not wait, or where there is no way to it.
-	SendRequest(to directory.Number, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
+	SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
 	// Post runs f where the call's Local lives and then calls Posted.
 	Post(f func())
 	// Blocked tells that f, which is being posted, makes the client wait: from

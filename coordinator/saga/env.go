@@ -135,7 +135,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 // Open sets the node's shards. Meanwhile others may use e.Where, and nothing else of e.
 func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
-	e.Topology.Reset(directory.Single(slots))
+	e.Topology.Reset(directory.SingleNode(slots))
 	e.Memory.Serve(shards)
 }
 
@@ -170,14 +170,14 @@ func (e *Env) NewID(now int64) engine.SagaID {
 // directory returns the newest directory.
 func (e *Env) topology() *directory.Topology {
 	if e.Topology == nil {
-		return directory.Single(e.Slots) // in tests of a coordinator alone
+		return directory.SingleNode(e.Slots) // in tests of a coordinator alone
 	}
 	return e.Topology.Load()
 }
 
 // Process returns the number of this process, 0 before the node is a member.
 func (e *Env) Incarnation() directory.IncarnationID {
-	if me := e.topology().Me(); me != nil {
+	if me := e.topology().LocalMember(); me != nil {
 		return me.IncarnationID
 	}
 	return 0
@@ -207,12 +207,12 @@ func (e *Env) strange(steps []Step) bool {
 		return false
 	}
 	d := e.Topology.Load()
-	return d.Mixed && slices.ContainsFunc(steps, func(s Step) bool {
+	return d.MixedVersions && slices.ContainsFunc(steps, func(s Step) bool {
 		at := s.Shard
 		if s.Key > 0 && s.Each == nil {
 			at = e.ShardOf(s.Args[s.Key])
 		}
-		return s.Cmd != nil && d.Lacks(d.Assignments[at].Primary, s.Cmd.Number)
+		return s.Cmd != nil && d.LacksCommand(d.Assignments[at].Primary, s.Cmd.Number)
 	})
 }
 

@@ -169,7 +169,7 @@ func (r *Runner) acquire() bool {
 	for w, set := range r.need {
 		for ; set != 0; set &= set - 1 {
 			i := w*64 + bits.TrailingZeros64(set)
-			if !r.env.Shards[i].Mailbox.TryAcquireSpin() {
+			if !r.env.Shards[i].Mailbox.TryLockSpin() {
 				r.unlockShards()
 				return false
 			}
@@ -315,7 +315,7 @@ func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
 // to a shard that it does not own yet: it acquires that if nobody else owns it.
 func (r *Runner) engine(at int) *engine.Engine {
 	if !r.have.has(at) {
-		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryAcquireSpin() {
+		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryLockSpin() {
 			panic(escalate{})
 		}
 		if r.have.add(at); r.env.Shards[at].Engine.Closed() {

@@ -9,7 +9,7 @@ import (
 
 // link is what a coordinator knows of a participant.
 type link struct {
-	to          directory.Number
+	to          directory.MemberNumber
 	incarnation directory.IncarnationID
 	owed        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
 	round       uint32
@@ -32,7 +32,7 @@ type link struct {
 type links []link
 
 // at returns the index of the participant at a member, -1 if there is none.
-func (list links) at(n directory.Number) int {
+func (list links) at(n directory.MemberNumber) int {
 	for i := range list {
 		if list[i].to == n {
 			return i
@@ -48,7 +48,7 @@ func (list links) from(p directory.IncarnationID, e *Env) int {
 	}
 	d := e.topology()
 	return slices.IndexFunc(list, func(l link) bool {
-		m, as := d.Heir(l.incarnation)
+		m, as := d.Successor(l.incarnation)
 		return m != nil && as == p
 	})
 }
@@ -57,13 +57,13 @@ func (list links) from(p directory.IncarnationID, e *Env) int {
 // includes one that is down and has no disk, because its process may be alive behind a partition.
 func (list links) promised(d *directory.Topology) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
-		m, _ := d.Heir(l.incarnation)
+		m, _ := d.Successor(l.incarnation)
 		return l.voted && l.reached && m != nil && m.Number != d.Self
 	})
 }
 
 // remote tells whether a participant is at another member than self.
-func (list links) remote(self directory.Number) bool {
+func (list links) remote(self directory.MemberNumber) bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
 }
 
@@ -103,7 +103,7 @@ func (m *memory) keep(a *engine.SagaResponse) (out []byte, ends []int) {
 }
 
 // unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
-func (list links) unaborted(to directory.Number) int {
+func (list links) unaborted(to directory.MemberNumber) int {
 	if i := list.at(to); i >= 0 && list[i].reached && list[i].kind != engine.RequestAbort {
 		return i
 	}

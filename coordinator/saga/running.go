@@ -26,7 +26,7 @@ type Running struct {
 	over bool             // the node stops
 	told bool             // other nodes know that one is slow
 	// others has the other nodes that run slow ones.
-	others map[directory.Number]busyNode
+	others map[directory.MemberNumber]busyNode
 }
 
 // busyNode is what another node has said last, and when.
@@ -137,7 +137,7 @@ func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
 			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
-	maps.DeleteFunc(r.others, func(_ directory.Number, n busyNode) bool { return now-n.at > forgetBusy })
+	maps.DeleteFunc(r.others, func(_ directory.MemberNumber, n busyNode) bool { return now-n.at > forgetBusy })
 	r.setBusy()
 	return slow
 }
@@ -182,11 +182,11 @@ func (r *Running) Function() (call *FunctionCall, millis int64) {
 const forgetBusy = 2000
 
 // Elsewhere notes that another node runs slow scripts, or does not any more.
-func (r *Running) Elsewhere(node directory.Number, busy ScriptKind) {
+func (r *Running) Elsewhere(node directory.MemberNumber, busy ScriptKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.others == nil {
-		r.others = map[directory.Number]busyNode{}
+		r.others = map[directory.MemberNumber]busyNode{}
 	}
 	if r.others[node] = (busyNode{busy, r.now}); busy == NoScript {
 		delete(r.others, node)

@@ -119,7 +119,7 @@ func (c *Call) concerns(cmd *command.Info, shard int) bool {
 		return true
 	}
 	p := &c.Node.Assignments[shard]
-	return p.Primary == c.Node.Self || p.To == c.Node.Self && cmd.Flags&command.Write != 0
+	return p.Primary == c.Node.Self || p.MoveTarget == c.Node.Self && cmd.Flags&command.Write != 0
 }
 
 // Queued is one command between MULTI and EXEC.

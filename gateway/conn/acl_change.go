@@ -97,7 +97,7 @@ func changeUsers(s *session.Session, r *session.LocalCall, edit func(*acl.Draft)
 		epoch := int64(usersOf(s.Server).Epoch)
 		r.AskUntil(s, nil, func(a session.Answers) bool {
 			behind := len(a)
-			a.Each(func(_ directory.Number, v reply.Value) {
+			a.Each(func(_ directory.MemberNumber, v reply.Value) {
 				if v.Int >= epoch {
 					behind--
 				}
@@ -199,7 +199,7 @@ func saveUsers(srv *session.Server) reply.Error {
 	} else if err = replaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
-	node := cmp.Or(srv.Env.Topology.Load().Me(), &directory.Member{}).Name
+	node := cmp.Or(srv.Env.Topology.Load().LocalMember(), &directory.Member{}).Name
 	return plain(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 

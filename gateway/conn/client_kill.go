@@ -102,7 +102,7 @@ func clientKillHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // nodeOf returns the node that has a client if that is another one.
-func nodeOf(s *session.Session, id int64) (nodes []directory.Number) {
+func nodeOf(s *session.Session, id int64) (nodes []directory.MemberNumber) {
 	for _, n := range s.Server.Others() {
 		if n == session.NodeOfClient(id) {
 			nodes = append(nodes, n)

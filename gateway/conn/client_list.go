@@ -98,7 +98,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 			r.Out.Verbatim("txt", text)
 			return
 		}
-		a.Each(func(_ directory.Number, v reply.Value) { lines = append(lines, readLines(v.Bulk)...) })
+		a.Each(func(_ directory.MemberNumber, v reply.Value) { lines = append(lines, readLines(v.Bulk)...) })
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
 		if joined, ok := wanted.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)

@@ -156,7 +156,7 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errUnknownNode(r.Args[2]))
 		return
 	}
-	inSync := v.topo.InSync(m.Number)
+	inSync := v.topo.InSyncReplicas(m.Number)
 	r.Out.Array(len(inSync))
 	for _, c := range inSync {
 		_, heard := v.linked(c)

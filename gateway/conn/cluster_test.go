@@ -28,7 +28,7 @@ type fakeCluster struct {
 	fail  error
 	links []session.Link
 	where func() *directory.Topology
-	keys  map[directory.Number]int64
+	keys  map[directory.MemberNumber]int64
 }
 
 func (f *fakeCluster) note(format string, args ...any) error {
@@ -47,7 +47,7 @@ func (f *fakeCluster) took() string {
 }
 
 // know says how many keys nodes have.
-func (f *fakeCluster) know(keys map[directory.Number]int64) {
+func (f *fakeCluster) know(keys map[directory.MemberNumber]int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys = keys
@@ -70,14 +70,14 @@ func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	return st, f.fail
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note("rebalance") }
-func (f *fakeCluster) Drain(_ context.Context, n directory.Number) error {
+func (f *fakeCluster) Drain(_ context.Context, n directory.MemberNumber) error {
 	return f.note("drain %d", n)
 }
-func (f *fakeCluster) Remove(_ context.Context, n directory.Number) error {
+func (f *fakeCluster) Remove(_ context.Context, n directory.MemberNumber) error {
 	return f.note("forget %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error { return f.note("recover") }
-func (f *fakeCluster) Move(_ context.Context, shard int, to directory.Number) error {
+func (f *fakeCluster) Move(_ context.Context, shard int, to directory.MemberNumber) error {
 	return f.note("move %d to %d", shard, to)
 }
 func (f *fakeCluster) Links() []session.Link { return f.links }
@@ -90,19 +90,19 @@ func clustered(t *testing.T) (*gateway.Gateway, *fakeCluster) {
 	g := node(t)
 	where := g.Server.Env.Topology
 	d := *where.Load()
-	d.Epoch, d.ClusterID, d.Cluster, d.Self, d.Leader = 40, id(9), "test", 1, 2
-	d.Voters = []directory.Number{1, 2, 3}
+	d.Epoch, d.ClusterID, d.ClusterName, d.Self, d.Leader = 40, id(9), "test", 1, 2
+	d.Voters = []directory.MemberNumber{1, 2, 3}
 	d.Members = nil
 	for i := 1; i <= 3; i++ {
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z", Host: fmt.Sprint("10.0.0.", i),
-			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Standing: directory.Standing{Since: 1000},
+			Number: directory.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z", Host: fmt.Sprint("10.0.0.", i),
+			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: directory.Status{Since: 1000},
 		})
 	}
-	d.Members[0].SlotsPort, d.Members[1].SlotsPort = 7001, 7002 // the third knows of no such port
+	d.Members[0].ClusterModePort, d.Members[1].ClusterModePort = 7001, 7002 // the third knows of no such port
 	d.Members[2].State = directory.Down
 	d.Assignments = []directory.Assignment{
-		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, To: 1, MoveID: 8},
+		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
 		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
 	where.Advance(&d)
@@ -197,7 +197,7 @@ func TestCopies(t *testing.T) {
 		t.Errorf("WAIT: %s", got)
 	}
 	c.expect("SET "+key+" v", "+OK")
-	follow(func(d *directory.Topology) { d.Assignments[3].Bare = true })
+	follow(func(d *directory.Topology) { d.Assignments[3].UnderReplicated = true })
 	c.expect("WAIT 1 10", ":0")
 }
 
@@ -221,7 +221,7 @@ func TestClusterForget(t *testing.T) {
 	c.expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
 	c.match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be forgotten only when it is down")
 	c.match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which are lost for good")
-	f.know(map[directory.Number]int64{3: 0})
+	f.know(map[directory.MemberNumber]int64{3: 0})
 	c.expect("CLUSTER FORGET "+id(3), "+OK")
 	c.expect("MULTI", "+OK")
 	c.expect("CLUSTER FORGET "+id(3), "+QUEUED")
@@ -233,7 +233,7 @@ func TestClusterForget(t *testing.T) {
 
 func TestTroupe(t *testing.T) {
 	g, f := clustered(t)
-	f.know(map[directory.Number]int64{3: 187497})
+	f.know(map[directory.MemberNumber]int64{3: 187497})
 	c := dial(t, g)
 	for _, s := range [][3]string{ // command, reply, what the cluster is asked
 		{"TROUPE REBALANCE", ":3", "rebalance"},

@@ -369,7 +369,7 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	assigned := &v.topo.Assignments[shard]
 	primary := v.member(assigned.Primary)
 	switch {
-	case assigned.Primary == m.Number && assigned.To == 0:
+	case assigned.Primary == m.Number && assigned.MoveTarget == 0:
 		r.Out.OK()
 	case m.State != directory.Up:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and takes no shards", called(m), m.State)))

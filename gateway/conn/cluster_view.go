@@ -37,7 +37,7 @@ func viewOf(s *session.Session) view {
 		v.me.ID = s.Server.RunID
 	}
 	if v.me.ClientPort == 0 {
-		v.me.ClientPort, v.me.SlotsPort = s.Server.Ports.Plain.Number, s.Server.Ports.Slots.Number
+		v.me.ClientPort, v.me.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.Slots.Number
 	}
 	if local, err := netip.ParseAddrPort(s.Conn.Local); v.me.Host == "" && err == nil {
 		v.me.Host = local.Addr().Unmap().String()
@@ -47,7 +47,7 @@ func viewOf(s *session.Session) view {
 }
 
 // member returns the member with this number, nil if there is none.
-func (v *view) member(n directory.Number) *directory.Member {
+func (v *view) member(n directory.MemberNumber) *directory.Member {
 	return v.where(func(m *directory.Member) bool { return m.Number == n })
 }
 
@@ -102,13 +102,13 @@ func called(m *directory.Member) string {
 // span is a range of slots with one owner.
 type span struct {
 	first, last int
-	primary     directory.Number
+	primary     directory.MemberNumber
 }
 
 // spans are all ranges, as long as can be, in the order of slots.
 func (v *view) spans() (list []span) {
 	for i, p := range v.topo.Assignments {
-		first, count := directory.Range(i, len(v.topo.Assignments))
+		first, count := directory.SlotRange(i, len(v.topo.Assignments))
 		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
 			list[n-1].last = first + count - 1
 			continue
@@ -120,7 +120,7 @@ func (v *view) spans() (list []span) {
 
 // epoch is what Redis calls the configuration epoch of a node: it grows when the
 // node is given a shard.
-func (v *view) epoch(n directory.Number) (newest uint64) {
+func (v *view) epoch(n directory.MemberNumber) (newest uint64) {
 	for _, p := range v.topo.Assignments {
 		if p.Primary == n {
 			newest = max(newest, p.Epoch)
@@ -144,7 +144,7 @@ func (v *view) linked(m *directory.Member) (up bool, heard int64) {
 // cluster serves nothing, and what a node has that does not answer is not served either.
 func clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := viewOf(s)
-	assigned, failed, suspected, size := 0, 0, 0, map[directory.Number]bool{}
+	assigned, failed, suspected, size := 0, 0, 0, map[directory.MemberNumber]bool{}
 	for _, sp := range v.spans() {
 		primary := v.topo.Member(sp.primary)
 		if primary == nil {

@@ -39,7 +39,7 @@ func configSet(s *session.Session, r *session.LocalCall) {
 		obeyed := func(a session.Answers) bool {
 			// A node that does not answer is waited for until its lease has run out, as for users and functions.
 			all := obeys(s.Server, wide) && s.Server.Silent(a) == ""
-			a.Each(func(_ directory.Number, v reply.Value) { all = all && v.Int == 1 })
+			a.Each(func(_ directory.MemberNumber, v reply.Value) { all = all && v.Int == 1 })
 			return all
 		}
 		r.AskUntil(s, bytesOf(wide), obeyed, func(r *session.LocalCall, _ session.Answers) {

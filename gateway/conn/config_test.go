@@ -131,7 +131,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	c := dial(t, g)
 	c.expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
 	for _, h := range g.Node.Env.Shards {
-		for !h.Mailbox.TryAcquire() { // it is busy, perhaps with what it was told
+		for !h.Mailbox.TryLock() { // it is busy, perhaps with what it was told
 			runtime.Gosched()
 		}
 		off := h.Engine.KS.ActiveExpiryOff

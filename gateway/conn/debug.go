@@ -201,7 +201,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 				srv.Recovered(err)
 			}
 		})
-		if h.Mailbox.TryAcquireSpin() {
+		if h.Mailbox.TryLockSpin() {
 			h.Mailbox.Invoke(reload)
 			h.Mailbox.Unlock()
 		} else {

@@ -18,7 +18,7 @@ func portOf(s *session.Session, m *directory.Member) int {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
 		return int(m.Announced.TLSPort)
 	case s.Port.Cluster && s.Port.TLS == ports.Slots.TLS:
-		return cmp.Or(int(m.Announced.SlotsPort), m.SlotsPort, m.ClientPort)
+		return cmp.Or(int(m.Announced.ClusterModePort), m.ClusterModePort, m.ClientPort)
 	}
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
 }

@@ -185,7 +185,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 	// A node that does not answer is waited for until its lease is over. It gets no other one before it has the change.
 	everywhere := func(a session.Answers) bool {
 		have := 0
-		a.Each(func(_ directory.Number, v reply.Value) {
+		a.Each(func(_ directory.MemberNumber, v reply.Value) {
 			if uint64(v.Int) >= version {
 				have++
 			}

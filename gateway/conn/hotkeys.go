@@ -271,7 +271,7 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 			all += t.All
 		}
 		add(&own)
-		a.Each(func(_ directory.Number, v reply.Value) {
+		a.Each(func(_ directory.MemberNumber, v reply.Value) {
 			var t tracked
 			if json.Unmarshal(v.Bulk, &t) == nil {
 				add(&t)

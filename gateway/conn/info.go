@@ -190,7 +190,7 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
 	w := report{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: addTotals(a), out: make([]byte, 0, usualReport)}
 	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
-		if d.Mine(i) && h.Mailbox.TryAcquireSpin() {
+		if d.IsLocal(i) && h.Mailbox.TryLockSpin() {
 			w.portStats.AddEngine(h.Engine)
 			h.Mailbox.Unlock()
 		} else {
@@ -259,7 +259,7 @@ func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
 	d := w.srv.Env.Topology.Load()
 	for i := range steps {
 		w.all.Add(steps[i].Reply)
-		if d.Mine(steps[i].Shard) {
+		if d.IsLocal(steps[i].Shard) {
 			w.own.Add(steps[i].Reply)
 		}
 	}

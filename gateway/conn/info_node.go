@@ -48,7 +48,7 @@ const lruClockMask = 1<<24 - 1
 func recoveredPanics(srv *session.Server) uint64 {
 	n := srv.Stats.Recovered.Load() + turnedAway(srv).ControlPanic
 	for _, h := range srv.Env.Shards {
-		n += h.Mailbox.Recovered()
+		n += h.Mailbox.Panics()
 	}
 	return n
 }

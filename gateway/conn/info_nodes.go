@@ -65,12 +65,12 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 	d := srv.Env.Topology.Load()
 	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
 	for i, h := range srv.Env.Shards {
-		if !d.Mine(i) {
+		if !d.IsLocal(i) {
 			continue
 		}
 		locked := false
 		for try := 0; !locked && try < shardTries; try++ {
-			if locked = h.Mailbox.TryAcquireSpin(); !locked {
+			if locked = h.Mailbox.TryLockSpin(); !locked {
 				runtime.Gosched()
 			}
 		}

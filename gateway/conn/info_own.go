@@ -14,7 +14,7 @@ func OwnInfo(srv *session.Server) map[string]string {
 	w := report{srv: srv, port: &srv.Ports.Slots, log: srv.Env.Log, out: make([]byte, 0, usualReport)}
 	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if d.Mine(i) && acquire(h) {
+		if d.IsLocal(i) && acquire(h) {
 			w.own.AddEngine(h.Engine)
 			h.Mailbox.Unlock()
 		}
@@ -35,7 +35,7 @@ const shardWait = 500 * time.Millisecond
 
 // acquire takes the ownership of a shard, if that is possible within shardWait.
 func acquire(h *shard.Handle) bool {
-	for end := time.Now().Add(shardWait); !h.Mailbox.TryAcquireSpin(); time.Sleep(100 * time.Microsecond) {
+	for end := time.Now().Add(shardWait); !h.Mailbox.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			return false
 		}

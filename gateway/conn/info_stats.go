@@ -114,14 +114,14 @@ func kilo(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 
 func replicationSection(w *report) {
 	d := w.srv.Env.Topology.Load()
-	inSync := d.InSync(d.Self)
+	inSync := d.InSyncReplicas(d.Self)
 	last, committed := offsets(w.log)
 	servers, _ := w.srv.Downstreams.Status()
 	id, last := shownStream(servers, last)
 	roleFields(w)
 	w.field("connected_slaves", len(servers)+len(inSync))
 	if w.srv.Limits.Load().MinReplicas > 0 {
-		w.fields("min_slaves_good_slaves", d.Spare())
+		w.fields("min_slaves_good_slaves", d.FaultTolerance())
 	}
 	for i, c := range servers {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
@@ -137,7 +137,7 @@ func replicationSection(w *report) {
 		w.fields("troupe_marked", hasRecoveryPoint, "troupe_reads_of_copies", st.Read)
 	}
 	w.fields(
-		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.Spare()+1,
+		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.FaultTolerance()+1,
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
 	)

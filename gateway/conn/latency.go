@@ -204,7 +204,7 @@ var latencyAdvice = [...]string{
 func latencyReset(s *session.Session, r *session.LocalCall) {
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
 		n := resetLatency(s.Server, r.Args)
-		a.Each(func(_ directory.Number, v reply.Value) { n = max(n, v.Int) })
+		a.Each(func(_ directory.MemberNumber, v reply.Value) { n = max(n, v.Int) })
 		if silent := s.Server.Silent(a); silent != "" {
 			r.Out.Error(errSilent(silent, "its latencies are still there"))
 			return

@@ -129,7 +129,7 @@ func roleFields(w *report) {
 // replicas returns the members that have a copy of all that this node has.
 func inSyncReplicas(s *session.Session) []*directory.Member {
 	d := s.Server.Env.Topology.Load()
-	return d.InSync(d.Self)
+	return d.InSyncReplicas(d.Self)
 }
 
 // offsets returns how far a node's log is, and how far all replicas have it. Both are 0 if nobody needs the log.
@@ -175,9 +175,9 @@ func wait(s *session.Session, r *session.LocalCall) {
 	count := func() int64 {
 		d := s.Server.Env.Topology.Load()
 		if s.Port.Cluster {
-			return int64(len(d.InSync(d.Self)) + servers())
+			return int64(len(d.InSyncReplicas(d.Self)) + servers())
 		}
-		return int64(d.Spare() + servers())
+		return int64(d.FaultTolerance() + servers())
 	}
 	r.Until(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		s.Conn.Await() // the replies may have been suppressed
@@ -219,7 +219,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m directory.Member) bool { return m.Disk == 0 && !m.Witness }) {
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m directory.Member) bool { return m.DiskID == 0 && !m.Witness }) {
 		r.Out.Error(errNoAOF)
 		return
 	}

@@ -99,7 +99,7 @@ func flushAll(s *session.Session, r *session.LocalCall, epoch uint64) {
 	topo := s.Server.Env.Topology
 	flushed := func(a session.Answers) bool {
 		all := topo.Load().Epoch >= epoch
-		a.Each(func(_ directory.Number, v reply.Value) { all = all && uint64(v.Int) >= epoch })
+		a.Each(func(_ directory.MemberNumber, v reply.Value) { all = all && uint64(v.Int) >= epoch })
 		return all
 	}
 	r.AskUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.Answers) {

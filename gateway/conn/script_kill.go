@@ -22,7 +22,7 @@ func (k killer) run(s *session.Session, r *session.LocalCall) {
 	}
 	r.AskNodes(s, others, [][]byte{killSlow}, func(r *session.LocalCall, a session.Answers) {
 		mine := s.Server.Env.Running.KillSlow(k.kind)
-		running, slow, ended, oldest, at := mine.Running, mine.Slow, mine.Killed, mine.Oldest, directory.Number(0)
+		running, slow, ended, oldest, at := mine.Running, mine.Slow, mine.Killed, mine.Oldest, directory.MemberNumber(0)
 		for _, t := range a {
 			there := readKilling(t.Reply)
 			running, slow, ended = running+there.running, slow+there.slow, ended+there.killed
@@ -34,7 +34,7 @@ func (k killer) run(s *session.Session, r *session.LocalCall) {
 		case running > 0 && slow == 0 && at == 0:
 			k.alone(s, r)
 		case running > 0 && slow == 0:
-			r.AskNodes(s, []directory.Number{at}, [][]byte{killOldest}, func(r *session.LocalCall, a session.Answers) {
+			r.AskNodes(s, []directory.MemberNumber{at}, [][]byte{killOldest}, func(r *session.LocalCall, a session.Answers) {
 				if silent := s.Server.Silent(a); silent != "" {
 					r.Out.Error(errSilent(silent, "its script may still be running"))
 					return

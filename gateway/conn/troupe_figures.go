@@ -47,7 +47,7 @@ func troupeStats(s *session.Session, r *session.LocalCall) {
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
 		own, err := json.Marshal(NodeStats(s.Server, r.Args))
 		all := []json.RawMessage{own}
-		a.Each(func(_ directory.Number, v reply.Value) {
+		a.Each(func(_ directory.MemberNumber, v reply.Value) {
 			if !v.IsError() {
 				all = append(all, v.Bulk)
 			}
@@ -132,7 +132,7 @@ func NodeStats(srv *session.Server, args [][]byte) *figures.Node {
 		n.Commands = commandStats(srv)
 	}
 	for i, h := range srv.Env.Shards {
-		if d.Mine(i) {
+		if d.IsLocal(i) {
 			n.Shards = append(n.Shards, figures.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load(), Rate: int64(srv.Samples.Work.Of(i))})
 		}
 	}
@@ -197,7 +197,7 @@ func memoryVitals(srv *session.Server) figures.MemoryVitals {
 	}
 	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if u := float64(h.Engine.Utilization.Load()) / 1000; d.Mine(i) && u > v.ShardUtilization {
+		if u := float64(h.Engine.Utilization.Load()) / 1000; d.IsLocal(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u
 		}
 	}

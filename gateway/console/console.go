@@ -300,7 +300,7 @@ func (c *Console) log(w http.ResponseWriter, r *http.Request) {
 	d := c.cfg.Server.Env.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
-		if m := d.Member(directory.Number(n.Number)); m != nil {
+		if m := d.Member(directory.MemberNumber(n.Number)); m != nil {
 			name = m.Name
 		}
 		for _, line := range n.Log {

@@ -129,7 +129,7 @@ func forLog(info *command.Info, args [][]byte) string {
 // flush deletes all keys only if the cluster's name is there as the last word: nobody types that by accident.
 func (c *Console) flush(o *runRequest, info *command.Info, args [][]byte) outcome {
 	d := c.cfg.Server.Env.Topology.Load()
-	name := cmp.Or(d.Cluster, "troupe")
+	name := cmp.Or(d.ClusterName, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
 		return c.ask(o, args[:last])
 	}

@@ -52,19 +52,19 @@ func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
 
 // node is one node: what the catalog says of it, and what it says itself.
 type node struct {
-	Number  directory.Number   `json:"number"`
-	Name    string             `json:"name"`
-	Zone    string             `json:"zone"`
-	State   string             `json:"state"`
-	Since   int64              `json:"since"`
-	Address string             `json:"address"` // that clients connect to
-	Console string             `json:"console"` // The address of its page, or "" if it has none.
-	Leads   bool               `json:"leads"`   // the catalog
-	Votes   bool               `json:"votes"`
-	Witness bool               `json:"witness"` // it keeps no keys
-	Shards  int                `json:"shards"`
-	InSync  []directory.Number `json:"copied_by"`
-	Syncing []directory.Number `json:"filled_at"`
+	Number  directory.MemberNumber   `json:"number"`
+	Name    string                   `json:"name"`
+	Zone    string                   `json:"zone"`
+	State   string                   `json:"state"`
+	Since   int64                    `json:"since"`
+	Address string                   `json:"address"` // that clients connect to
+	Console string                   `json:"console"` // The address of its page, or "" if it has none.
+	Leads   bool                     `json:"leads"`   // the catalog
+	Votes   bool                     `json:"votes"`
+	Witness bool                     `json:"witness"` // it keeps no keys
+	Shards  int                      `json:"shards"`
+	InSync  []directory.MemberNumber `json:"copied_by"`
+	Syncing []directory.MemberNumber `json:"filled_at"`
 	itself
 }
 
@@ -80,12 +80,12 @@ type itself struct {
 
 // shard is one shard. Its copies are where those of its owner are.
 type shard struct {
-	Primary directory.Number `json:"owner"`
-	Up      bool             `json:"up"`
-	To      directory.Number `json:"to,omitempty"` // where it moves
-	Keys    int64            `json:"keys"`
-	Bytes   int64            `json:"bytes"`
-	Work    int64            `json:"work"` // commands a second
+	Primary directory.MemberNumber `json:"owner"`
+	Up      bool                   `json:"up"`
+	To      directory.MemberNumber `json:"to,omitempty"` // where it moves
+	Keys    int64                  `json:"keys"`
+	Bytes   int64                  `json:"bytes"`
+	Work    int64                  `json:"work"` // commands a second
 }
 
 // second is what was measured in one, as figures.Values has it. Durations are in milliseconds.

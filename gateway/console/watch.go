@@ -39,8 +39,8 @@ type watcher struct {
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
-	told    map[directory.Number]*told
-	asked   map[directory.Number]bool // those whose answers are awaited
+	told    map[directory.MemberNumber]*told
+	asked   map[directory.MemberNumber]bool // those whose answers are awaited
 	work    progress
 }
 
@@ -54,7 +54,7 @@ type told struct {
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
 		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), ask: cfg.Server.Table.Named([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
-		told: map[directory.Number]*told{}, asked: map[directory.Number]bool{},
+		told: map[directory.MemberNumber]*told{}, asked: map[directory.MemberNumber]bool{},
 	}
 }
 
@@ -114,7 +114,7 @@ func (w *watcher) guard(ctx context.Context, d *directory.Topology, glance int) 
 	case glance == 0:
 		w.askAll(time.Now())
 	case glance == glances:
-		tell(w.alerts.see(w.look(ctx).Findings, time.Now(), raises), d.Cluster, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
+		tell(w.alerts.see(w.look(ctx).Findings, time.Now(), raises), d.ClusterName, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
 	}
 }
 
@@ -130,7 +130,7 @@ func (w *watcher) probe() {
 
 // cutOff returns the nodes whose processes have answered once, and to which there is no stream now. That is known at
 // once when a process is killed, seconds before gossip says so.
-func (w *watcher) cutOff() (nodes []directory.Number) {
+func (w *watcher) cutOff() (nodes []directory.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	d := w.srv.Env.Topology.Load()
@@ -159,7 +159,7 @@ func (w *watcher) askAll(now time.Time) {
 		if asked {
 			continue
 		}
-		w.srv.Ask([]directory.Number{n}, w.ask, args, nil, func(a session.Answers) {
+		w.srv.Ask([]directory.MemberNumber{n}, w.ask, args, nil, func(a session.Answers) {
 			eachNode(a, w.take)
 			w.mu.Lock()
 			delete(w.asked, n)
@@ -170,7 +170,7 @@ func (w *watcher) askAll(now time.Time) {
 
 // eachNode calls f with what each node has answered. A node that answers with an error is left out.
 func eachNode(a session.Answers, f func(*figures.Node)) {
-	a.Each(func(_ directory.Number, v reply.Value) {
+	a.Each(func(_ directory.MemberNumber, v reply.Value) {
 		n := &figures.Node{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
 			f(n)
@@ -183,10 +183,10 @@ func (w *watcher) take(f *figures.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &told{at: time.Now(), node: f}
-	if m := w.srv.Env.Topology.Load().Member(directory.Number(f.Number)); m != nil && w.srv.Loading() == "" {
+	if m := w.srv.Env.Topology.Load().Member(directory.MemberNumber(f.Number)); m != nil && w.srv.Loading() == "" {
 		next.incarnation = m.IncarnationID
 	}
-	w.told[directory.Number(f.Number)] = next
+	w.told[directory.MemberNumber(f.Number)] = next
 }
 
 // look puts together what is known now.
@@ -205,13 +205,13 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
 			cut := w.cutOff()
-			st.Judge(st.Quorum, func(n directory.Number) bool { return slices.Contains(cut, n) })
+			st.Judge(st.Quorum, func(n directory.MemberNumber) bool { return slices.Contains(cut, n) })
 			return st
 		}
 	}
 	d := *w.srv.Env.Topology.Load()
 	if len(d.Members) == 0 { // a node on its own
-		d.Members = []directory.Member{{Number: d.Self, Name: "this node", Standing: directory.Standing{State: directory.Up}}}
+		d.Members = []directory.Member{{Number: d.Self, Name: "this node", Status: directory.Status{State: directory.Up}}}
 	}
 	st := session.StatusOf(&d)
 	if self := st.Node(d.Self); self != nil {

@@ -32,7 +32,7 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 			if j.Left == figures.OtherKeys {
 				j.Left = max(0, keys-j.Done)
 			}
-			j.What = health.NameOf(st, directory.Number(nodes[i].Number)) + ": " + j.What
+			j.What = health.NameOf(st, directory.MemberNumber(nodes[i].Number)) + ": " + j.What
 			all = append(all, j)
 		}
 	}
@@ -42,7 +42,7 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 // movesOf returns a job for each node that is drained, and one for each other reason for which shards move. Moves that
 // have not begun count, too.
 func movesOf(st *session.ClusterStatus) (all []figures.Job) {
-	add := func(why string, from directory.Number, done, left int64) {
+	add := func(why string, from directory.MemberNumber, done, left int64) {
 		reason := health.Reason(why)
 		job := figures.Job{What: "Move shards", Why: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
 		if why == "evacuate" {

@@ -86,7 +86,7 @@ func (m *meter) Read(b []byte) (int, error) {
 // Read reads an RDB file, for a cluster with so many shards.
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
-	f, slots := newFiller(shards, cfg, now), directory.Even(shards)
+	f, slots := newFiller(shards, cfg, now), directory.EvenSlots(shards)
 	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Take: f.take})
 	keys, fillErr := f.finish()
 	c := &Content{Summary: sum, Shards: f.data}
@@ -131,7 +131,7 @@ func newFiller(shards int, cfg *engine.Config, now int64) *filler {
 	}
 	makers := shard.Makers()
 	for i := range f.data {
-		first, count := directory.Range(i, shards)
+		first, count := directory.SlotRange(i, shards)
 		f.data[i] = keyspace.New(first, count, rand.Uint64())
 		f.data[i].SetAging(cfg.Aging)
 		f.data[i].Advance(now)

@@ -80,7 +80,7 @@ func (s *Spool) Size() int64 {
 // With calls f with the keys of a shard, after the last Add. They are valid during the call. Their time stands at 0, so that
 // none has expired.
 func (s *Spool) With(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
-	first, count := directory.Range(index, len(s.pieces))
+	first, count := directory.SlotRange(index, len(s.pieces))
 	ks := keyspace.New(first, count, rand.Uint64())
 	defer ks.Close()
 	m := keyspace.NewImport(ks, shard.Makers())

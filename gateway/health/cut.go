@@ -22,7 +22,7 @@ type cut struct {
 func (c *Cluster) cuts() (all []cut) {
 	st := c.Status
 	for i := range c.Nodes {
-		from := st.Node(directory.Number(c.Nodes[i].Number))
+		from := st.Node(directory.MemberNumber(c.Nodes[i].Number))
 		if from == nil || from.State == directory.Down.String() || !st.Quorum {
 			continue
 		}
@@ -37,7 +37,7 @@ func (c *Cluster) cuts() (all []cut) {
 }
 
 // cutOff tells whether a node is silent only for the one that is asked.
-func (c *Cluster) cutOff(n directory.Number) bool {
+func (c *Cluster) cutOff(n directory.MemberNumber) bool {
 	return slices.ContainsFunc(c.cuts(), func(w cut) bool { return w.from.Number == c.Status.Self && w.to.Number == n })
 }
 

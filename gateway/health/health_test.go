@@ -12,14 +12,14 @@ import (
 
 // three returns a cluster of three nodes that have four shards each, with copies of each other's.
 func three(copies int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []directory.Number{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
+	st := &session.ClusterStatus{Quorum: true, Voters: []directory.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
 	for i := range 12 {
-		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: directory.Number(i%3 + 1), Up: true})
+		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: directory.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n := session.NodeStatus{Number: directory.Number(i + 1), Name: name, State: "up", Holding: session.Holding{Shards: 4}}
+		n := session.NodeStatus{Number: directory.MemberNumber(i + 1), Name: name, State: "up", Holding: session.Holding{Shards: 4}}
 		if copies > 1 {
-			n.InSync = []directory.Number{directory.Number((i+1)%3 + 1)}
+			n.InSync = []directory.MemberNumber{directory.MemberNumber((i+1)%3 + 1)}
 		}
 		st.Nodes = append(st.Nodes, n)
 	}
@@ -43,13 +43,13 @@ func TestJudge(t *testing.T) {
 		cure   string
 	}{
 		"well":         {2, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
-		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{2} }, Well, []string{"If b stops, the rest waits"}, ""},
-		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.Number{1, 2} }, Well, []string{"until more nodes have a vote"}, ""},
-		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.Number{3} }, Well, []string{"still being filled"}, ""},
+		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{2} }, Well, []string{"If b stops, the rest waits"}, ""},
+		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1, 2} }, Well, []string{"until more nodes have a vote"}, ""},
+		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.MemberNumber{3} }, Well, []string{"still being filled"}, ""},
 		"two and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", Holding: session.Holding{Witness: true}}
 			for i := range st.Shards {
-				st.Shards[i].Primary = directory.Number(i%2 + 1)
+				st.Shards[i].Primary = directory.MemberNumber(i%2 + 1)
 			}
 		}, Well,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
@@ -93,15 +93,15 @@ func TestJudge(t *testing.T) {
 // TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
 func TestRest(t *testing.T) {
 	for _, state := range []directory.State{directory.Leaving, directory.Down} {
-		d := &directory.Topology{Slots: directory.Even(3), ReplicationFactor: 2, Voters: []directory.Number{1, 2, 3}}
+		d := &directory.Topology{Slots: directory.EvenSlots(3), ReplicationFactor: 2, Voters: []directory.MemberNumber{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
-			m := directory.Member{Number: directory.Number(i + 1), Name: name, Standing: directory.Standing{State: directory.Up}}
+			m := directory.Member{Number: directory.MemberNumber(i + 1), Name: name, Status: directory.Status{State: directory.Up}}
 			m.IncarnationID = directory.IncarnationID(i + 1)
 			d.Members = append(d.Members, m)
 		}
 		d.Members[1].State, d.Members[1].Restarting = state, true
 		d.Members[2].InSync[0] = directory.Replica{Member: 1, IncarnationID: 1}
-		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, Bare: true}, {Primary: 3}}
+		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
@@ -152,7 +152,7 @@ func TestJournal(t *testing.T) {
 	at := func(epoch uint64, change func(*directory.Topology)) *directory.Topology {
 		d := &directory.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]directory.Assignment, 6)}
 		for i, name := range []string{"a", "b"} {
-			d.Members = append(d.Members, directory.Member{Number: directory.Number(i + 1), Name: name, Incarnation: 1, Standing: directory.Standing{State: directory.Up}})
+			d.Members = append(d.Members, directory.Member{Number: directory.MemberNumber(i + 1), Name: name, Incarnation: 1, Status: directory.Status{State: directory.Up}})
 		}
 		for i := range d.Assignments {
 			d.Assignments[i].Primary = 1
@@ -163,7 +163,7 @@ func TestJournal(t *testing.T) {
 	move := func(n int) func(*directory.Topology) {
 		return func(d *directory.Topology) {
 			for i := range n {
-				d.Assignments[i].Primary, d.Assignments[i].Why = 2, uint8(placement.Even)
+				d.Assignments[i].Primary, d.Assignments[i].MoveReason = 2, uint8(placement.Even)
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func TestJournal(t *testing.T) {
 		d.Members[1].State = directory.Down
 	}), 3000)
 	j.Look(at(5, func(d *directory.Topology) {
-		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, Silent: 2600, Shards: 3}}
+		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
 		d.Members[1].Incarnation = 0
 		for i := range 3 {
 			d.Assignments[i].PromotedFrom, d.Assignments[i].Epoch = 7, 1
@@ -198,7 +198,7 @@ func TestMayStop(t *testing.T) {
 		"Any node may be stopped now.": func(*session.ClusterStatus) {},
 		"Stop no other node now.":      die,
 		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
-		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []directory.Number{1} },
+		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1} },
 	} {
 		st := three(2)
 		change(st)
@@ -212,7 +212,7 @@ func TestMayStop(t *testing.T) {
 func TestVerdictNamesEverything(t *testing.T) {
 	st := three(2)
 	for i, name := range []string{"d", "e"} {
-		st.Nodes = append(st.Nodes, session.NodeStatus{Number: directory.Number(4 + i), Name: name, State: "down"})
+		st.Nodes = append(st.Nodes, session.NodeStatus{Number: directory.MemberNumber(4 + i), Name: name, State: "down"})
 	}
 	nodes := []figures.Node{{Number: 1}, {Number: 2}, {Number: 3}}
 	nodes[0].Vitals.Disk, nodes[1].Vitals.DiskFull, nodes[2].Vitals.Disk = 0.9, true, 0.95

@@ -40,7 +40,7 @@ type Journal struct {
 
 // way is the way that shards have taken between nodes.
 type way struct {
-	from, to directory.Number
+	from, to directory.MemberNumber
 	why      string
 	shards   int
 	last     int // one of them
@@ -107,13 +107,13 @@ func restarted(before, now *directory.Member) bool {
 
 func tookOver(d, before *directory.Topology, t *directory.Failover) string {
 	say := fmt.Sprintf("%s took over %d shards of %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
-	if t.Silent > 0 {
-		say += fmt.Sprintf(", which had been silent for %.1f s", float64(t.Silent)/1000)
+	if t.UnresponsiveMillis > 0 {
+		say += fmt.Sprintf(", which had been silent for %.1f s", float64(t.UnresponsiveMillis)/1000)
 	}
 	return say
 }
 
-func nameIn(d, before *directory.Topology, n directory.Number) string {
+func nameIn(d, before *directory.Topology, n directory.MemberNumber) string {
 	if m := cmp.Or(d.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
@@ -125,7 +125,7 @@ func (j *Journal) moves(before, d *directory.Topology, now int64) {
 	var ways []way
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.PromotedFrom != 0 && !is.HandedOver() {
+		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.PromotedFrom != 0 && !is.FromSwitchover() {
 			continue
 		}
 		why := session.WhyMoved(is)

@@ -32,7 +32,7 @@ type patient struct {
 func ofNodes(look func(*patient) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
-			p := patient{Node: &c.Nodes[i], name: NameOf(c.Status, directory.Number(c.Nodes[i].Number))}
+			p := patient{Node: &c.Nodes[i], name: NameOf(c.Status, directory.MemberNumber(c.Nodes[i].Number))}
 			if last := p.Past.Last(); last != nil {
 				p.last = last.Values
 			}

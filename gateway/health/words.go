@@ -116,7 +116,7 @@ func Span(seconds int64) string {
 }
 
 // NameOf returns what people call the node with a number.
-func NameOf(st *session.ClusterStatus, number directory.Number) string {
+func NameOf(st *session.ClusterStatus, number directory.MemberNumber) string {
 	return Called(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
 }
 

@@ -46,7 +46,7 @@ func (im *Importer) ask(what string) (Status, error) {
 	}
 }
 
-func (im *Importer) askNode(ctx context.Context, node directory.Number, q question) (Status, error) {
+func (im *Importer) askNode(ctx context.Context, node directory.MemberNumber, q question) (Status, error) {
 	text, _ := json.Marshal(q) // of strings
 	text, err := peer.Await(ctx, im.Server.PeerNet, node, topic, text)
 	if err != nil && q.What == askSwitch {
@@ -63,7 +63,7 @@ func (im *Importer) askNode(ctx context.Context, node directory.Number, q questi
 }
 
 // hear answers a question of another node. It is called on an event loop.
-func (im *Importer) hear(_ directory.Number, content []byte, send func([]byte)) error {
+func (im *Importer) hear(_ directory.MemberNumber, content []byte, send func([]byte)) error {
 	var q question
 	if err := json.Unmarshal(content, &q); err != nil || send == nil {
 		return errors.New("malformed question about an import")

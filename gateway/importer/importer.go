@@ -134,7 +134,7 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 	if err := catalog.SetSettings(ctx, name, value); err != nil {
 		return err
 	}
-	lags := func(n directory.Number) bool {
+	lags := func(n directory.MemberNumber) bool {
 		_, err := im.askNode(ctx, n, question{What: askObeys, Name: name, Value: value})
 		return err != nil
 	}
@@ -147,7 +147,7 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 // client describes who asked for it.
 func (im *Importer) follow(u *url.URL, client string) error {
 	d := im.Server.Env.Topology.Load()
-	if d.Mixed && slices.ContainsFunc(im.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, replicaofSpec.Number) }) {
+	if d.MixedVersions && slices.ContainsFunc(im.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
 		return saga.ErrOlder
 	}
 	m := session.Master{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: client}

@@ -155,7 +155,7 @@ func (c *collector) cluster(s sink) {
 		states[d.Members[i].State]++
 	}
 	for i := range d.Assignments {
-		_, n := directory.Range(i, d.Shards())
+		_, n := directory.SlotRange(i, d.Shards())
 		slots += n
 		if m := d.Member(d.Assignments[i].Primary); m == nil || m.State == directory.Down {
 			down += n
@@ -194,8 +194,8 @@ func (c *collector) cluster(s sink) {
 func (c *collector) shards(s sink) {
 	d, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
-		if d.Mine(i) {
-			if d.Assignments[i].To != 0 {
+		if d.IsLocal(i) {
+			if d.Assignments[i].MoveTarget != 0 {
 				moving++
 			}
 			shard := strconv.Itoa(i)

@@ -24,7 +24,7 @@ func (d withListener) Close() {
 }
 
 func tlsServer(t *testing.T, open Opener) TLSServer {
-	pair, _ := transport.MakeAuthority("test")
+	pair, _ := transport.NewAuthority("test")
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		t.Fatal(err)

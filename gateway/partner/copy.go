@@ -338,7 +338,7 @@ func (c *localReplica) part(d *directory.Topology) {
 	if !c.over {
 		c.standby.Part(func(n int) uint64 {
 			a := d.Assignments[n]
-			if a.Bare && a.HandedOver() && a.PromotedFrom == c.of.IncarnationID && mutual(d, a.Primary) {
+			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.of.IncarnationID && mutual(d, a.Primary) {
 				return a.Epoch - 1 // see passedOn
 			}
 			return a.Epoch

@@ -131,7 +131,7 @@ func (k keeper) run() {
 			if due {
 				c.with(func() { k.rewrite(c, d) })
 			}
-			if due || was.needed != 0 || was.files != nil && was.whole != d.Layout() && whole(d, c) {
+			if due || was.needed != 0 || was.files != nil && was.whole != d.LayoutVersion() && whole(d, c) {
 				k.save(c, d)
 			}
 		}
@@ -157,7 +157,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // counted returns the copies that the catalog counts.
 func (k keeper) counted(d *directory.Topology) (all []*localReplica) {
 	for i := range d.Members {
-		if m, me := &d.Members[i], d.Me(); me != nil && m.HasInSyncReplica(me) {
+		if m, me := &d.Members[i], d.LocalMember(); me != nil && m.HasInSyncReplica(me) {
 			if c := k.copyOf(m.IncarnationID); c != nil {
 				all = append(all, c)
 			}
@@ -189,7 +189,7 @@ func (k keeper) saveLent(d *directory.Topology) {
 func (k keeper) unsaved(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Topology.Load().Layout()) { // else the older files have them
+	if c.disk.files != nil && (c.disk.needed == 0 || c.disk.whole != k.o.Topology.Load().LayoutVersion()) { // else the older files have them
 		count = uint64(c.standby.UnsavedCount())
 	}
 	if f := c.disk.files; f != nil && count == 0 {
@@ -220,7 +220,7 @@ func (k keeper) settled(c *localReplica) uint64 {
 	c.mu.Lock()
 	handed := c.disk.handed
 	c.mu.Unlock()
-	if handed && !k.o.Disk.Secured(k.o.Topology.Load().Layout()) {
+	if handed && !k.o.Disk.Secured(k.o.Topology.Load().LayoutVersion()) {
 		return 0
 	}
 	return epoch
@@ -228,7 +228,7 @@ func (k keeper) settled(c *localReplica) uint64 {
 
 // whole tells whether a copy has all shards of its owner.
 func whole(d *directory.Topology, c *localReplica) bool {
-	return slices.Contains(d.InSync(c.of.Member), d.Me())
+	return slices.Contains(d.InSyncReplicas(c.of.Member), d.LocalMember())
 }
 
 // due tells whether the files of a copy have become long, or have failed. The caller holds the copy's mutex.
@@ -242,7 +242,7 @@ func (k keeper) due(c *localReplica) bool {
 // rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
 func (k keeper) rewrite(c *localReplica, d *directory.Topology) {
 	if c.disk.files != nil && whole(d, c) && c.standby.UnsavedCount() == 0 {
-		c.disk.whole = d.Layout()
+		c.disk.whole = d.LayoutVersion()
 	}
 	k.renew(c)
 }
@@ -285,11 +285,11 @@ func (k keeper) save(c *localReplica, d *directory.Topology) {
 		case more && c.position != seen:
 			seen, rest = c.position, saveRest*time.Since(began)
 		case !more && c.disk.files != nil:
-			if k.o.Disk.Secured(k.o.Topology.Load().Layout()) { // else only the old files may have shards that were handed over to this node
+			if k.o.Disk.Secured(k.o.Topology.Load().LayoutVersion()) { // else only the old files may have shards that were handed over to this node
 				was, c.disk.needed = c.disk, 0
 			}
 			if whole(d, c) {
-				c.disk.whole = d.Layout()
+				c.disk.whole = d.LayoutVersion()
 			}
 		}
 	}
@@ -307,10 +307,10 @@ func (k keeper) sweep() {
 	for _, of := range Stored(k.o.Disk.Dir) {
 		k.swap.Lock()
 		d := k.o.Topology.Load()
-		m := d.Of(of)
-		awaited := m != nil && (m.StoredAt == d.Self || mutual(d, m.Number))
+		m := d.ByIncarnation(of)
+		awaited := m != nil && (m.DiskReplica == d.Self || mutual(d, m.Number))
 		var err error
-		if !awaited && d.Me() != nil && k.copyOf(of) == nil && k.o.Disk.Secured(d.Layout()) && k.ctx.Err() == nil {
+		if !awaited && d.LocalMember() != nil && k.copyOf(of) == nil && k.o.Disk.Secured(d.LayoutVersion()) && k.ctx.Err() == nil {
 			err = os.Rename(replicaDir(k.o.Disk.Dir, of), trash) // to remove it may take long
 		}
 		k.swap.Unlock()
@@ -335,7 +335,7 @@ func (p *Partners) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all boo
 			c.mu.Lock()
 		}
 		f := c.disk.files
-		all = all && f != nil && c.disk.whole == d.Layout()
+		all = all && f != nil && c.disk.whole == d.LayoutVersion()
 		c.mu.Unlock()
 		if f != nil {
 			err = errors.Join(err, f.Sync())

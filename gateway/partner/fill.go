@@ -16,7 +16,7 @@ import (
 func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
-		layout, opened := o.p.o.Topology.Load().Layout(), o.opened()
+		layout, opened := o.p.o.Topology.Load().LayoutVersion(), o.opened()
 		o.p.o.Log.Pass()
 		b, err := l.request(ctx, frameAsk)
 		if err != nil {
@@ -27,7 +27,7 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 			return h, err
 		}
 		missing, wait := o.missing(h)
-		if !opened || o.p.o.Topology.Load().Layout() != layout {
+		if !opened || o.p.o.Topology.Load().LayoutVersion() != layout {
 			missing, wait = nil, true
 		}
 		if len(missing) == 0 && !wait {
@@ -54,7 +54,7 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 // opened tells whether all shards are open that the directory gives this node.
 func (o *remoteReplica) opened() bool {
 	d := o.p.o.Topology.Load()
-	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.Mine(s.Index) && s.RemotePrimary() != 0 })
+	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.IsLocal(s.Index) && s.RemotePrimary() != 0 })
 }
 
 // missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
@@ -67,12 +67,12 @@ func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
 			switch {
 			case !o.guest && e.Closed() && e.Importing(0) && !h.arriving[i]: // the catalog relies on it when the move ends
 				wait = true
-			case a.PreferredPrimary != o.at.Member && (a.PreferredPrimary != 0 && a.Bare || o.guest): // whoever has lent it still has what it had
+			case a.PreferredPrimary != o.at.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || o.guest): // whoever has lent it still has what it had
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
 					list = append(list, s)
 				}
-			case d.Mine(i):
+			case d.IsLocal(i):
 				wait = true
 			}
 		})

@@ -40,7 +40,7 @@ type switchoverRequest struct {
 
 // Give hands shards of this node over to a member that has copies of them; 0: to any. Their clients wait for that moment only. lent:
 // this node rests, and is to have them back.
-func (p *Partners) Give(ctx context.Context, member directory.Number, shards []int, lent bool) error {
+func (p *Partners) Give(ctx context.Context, member directory.MemberNumber, shards []int, lent bool) error {
 	d := p.o.Topology.Load()
 	p.mu.Lock()
 	var to *remoteReplica
@@ -68,7 +68,7 @@ func (p *Partners) FailoverPending() bool {
 	d := p.o.Topology.Load()
 	return slices.ContainsFunc(keeper{p}.counted(d), func(c *localReplica) bool {
 		n := c.of.Member
-		return whole(d, c) && len(d.InSync(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
+		return whole(d, c) && len(d.InSyncReplicas(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
 			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n })
 	})
 }
@@ -90,7 +90,7 @@ func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
-func lentBy(d *directory.Topology, preferred directory.Number) (lent []int) {
+func lentBy(d *directory.Topology, preferred directory.MemberNumber) (lent []int) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
 			lent = append(lent, i)
@@ -107,7 +107,7 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 		if len(lent) == 0 || m == nil || m.IncarnationID != o.at.IncarnationID || m.State != directory.Up {
 			return nil
 		}
-		if me := d.Me(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, lookAgain) {
+		if me := d.LocalMember(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, lookAgain) {
 			continue
 		}
 		if _, err := o.fullSync(ctx, l); err != nil {
@@ -128,9 +128,9 @@ func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
 // handOver makes the partner the owner of shards that it has copies of.
 func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent bool) error {
 	began := time.Now()
-	shards, kept := make([]*shard.Handle, len(list)), make([]directory.Kept, len(list))
+	shards, kept := make([]*shard.Handle, len(list)), make([]directory.StoredShard, len(list))
 	for i, n := range list {
-		shards[i], kept[i] = o.p.o.Shards[n], directory.Kept{Shard: n, Epoch: o.p.o.Topology.Load().Assignments[n].Epoch}
+		shards[i], kept[i] = o.p.o.Shards[n], directory.StoredShard{Shard: n, Epoch: o.p.o.Topology.Load().Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {
@@ -147,7 +147,7 @@ func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent 
 		}
 		return err
 	}
-	for o.p.ctx.Err() == nil && slices.ContainsFunc(kept, func(k directory.Kept) bool { return o.p.o.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch }) {
+	for o.p.ctx.Err() == nil && slices.ContainsFunc(kept, func(k directory.StoredShard) bool { return o.p.o.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch }) {
 		time.Sleep(time.Millisecond)
 	}
 	o.p.o.Logger.Info("a partner has taken shards over, without copying", "partner", o.member.Name, "shards", len(list), "took", time.Since(began))
@@ -194,7 +194,7 @@ func (g switchoverRequest) give(ctx context.Context, o *remoteReplica, l *link) 
 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far
 // is safe: else others could lose the rest of a transaction whose part on these shards the new owner shows.
-func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Kept) error {
+func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.StoredShard) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errSilent)
 	defer cancel()
 	position := o.p.o.Log.Last()
@@ -204,7 +204,7 @@ func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.Ke
 		return err
 	}
 	h, err := parseHas(b)
-	if err == nil && slices.ContainsFunc(kept, func(k directory.Kept) bool { return h.epochs[k.Shard] != k.Epoch }) {
+	if err == nil && slices.ContainsFunc(kept, func(k directory.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
 		err = errLacks
 	}
 	for err == nil && o.p.o.Log.Committed() < position {
@@ -220,9 +220,9 @@ const swapTimeout = 2 * time.Second
 
 // Exchange makes a member the owner of a shard of which it has a copy, and this node one of those that have copies of the member's
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
-func (p *Partners) Exchange(ctx context.Context, shard int, to directory.Number) bool {
+func (p *Partners) Exchange(ctx context.Context, shard int, to directory.MemberNumber) bool {
 	d := p.o.Topology.Load()
-	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSync(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
+	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, swapTimeout)

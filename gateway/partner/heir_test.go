@@ -24,7 +24,7 @@ func connect(t *testing.T, of directory.IncarnationID, log *changelog.Log, to *P
 	l := newLink(here)
 	go l.writer()
 	t.Cleanup(func() { l.fail(errClosed) })
-	to.Accept(&directory.Member{Number: directory.Number(of), IncarnationID: of}, there)
+	to.Accept(&directory.Member{Number: directory.MemberNumber(of), IncarnationID: of}, there)
 	if err := read(to.links(), here, l); err != nil {
 		t.Fatal(err)
 	}
@@ -63,12 +63,12 @@ func newTrio(t *testing.T, behind int) *trio {
 }
 
 // assign makes a member the owner of all shards, and the node whose directory that is.
-func (r *trio) assign(owner directory.Number, epoch uint64, promoted directory.IncarnationID) {
+func (r *trio) assign(owner directory.MemberNumber, epoch uint64, promoted directory.IncarnationID) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: owner, Log: promoted}}
-	a := directory.Assignment{Primary: owner, Since: 1, Epoch: epoch, PromotedFrom: promoted, Bare: true}
-	a.Holders[0] = 3
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: owner, SourceLog: promoted}}
+	a := directory.Assignment{Primary: owner, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true}
+	a.SurvivingReplicas[0] = 3
 	d.Assignments = slices.Repeat([]directory.Assignment{a}, shards)
 	r.where.Advance(&d)
 }
@@ -113,11 +113,11 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	d := *r.where.Load()
 	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
 	d.Members = []directory.Member{{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 2, As: 1, Log: 1}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
 	r.partner.mu.Lock()
 	r.partner.prune(&d)
 	r.partner.mu.Unlock()
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 3, As: 1, Log: 2}, {IncarnationID: 2, Member: 3, As: 2, Log: 2}}
+	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.where.Advance(&d)
 	all, err := r.partner.Take(2)
 	if id.Of = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {

@@ -63,12 +63,12 @@ func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
 // that it may be there soon.
 func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
 	d := p.o.Topology.Load()
-	if d.ReplicationFactor <= 2 || d.Me() == nil {
+	if d.ReplicationFactor <= 2 || d.LocalMember() == nil {
 		return nil, false
 	}
 	a := d.Assignments[shard]
-	from, c := d.Of(a.PromotedFrom), p.copyOf(a.PromotedFrom)
-	if a.Epoch != epoch+1 || !a.HandedOver() || from == nil || !from.HasInSyncReplica(d.Me()) || c == nil {
+	from, c := d.ByIncarnation(a.PromotedFrom), p.copyOf(a.PromotedFrom)
+	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(d.LocalMember()) || c == nil {
 		return nil, a.Epoch <= epoch
 	}
 	c.mu.Lock()
@@ -89,6 +89,6 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 }
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.
-func mutual(d *directory.Topology, with directory.Number) bool {
+func mutual(d *directory.Topology, with directory.MemberNumber) bool {
 	return slices.Contains(placement.Replicas(d.Members, with, d.ReplicationFactor-1), d.Self)
 }

@@ -255,11 +255,11 @@ func (o *remoteReplica) join(ctx context.Context, l *link) (added bool, err erro
 }
 
 // kept returns the shards of this node that the partner has.
-func (o *remoteReplica) kept(h has) (all []directory.Kept) {
+func (o *remoteReplica) kept(h has) (all []directory.StoredShard) {
 	d := o.p.o.Topology.Load()
 	for _, n := range slices.Sorted(maps.Keys(h.epochs)) {
-		if n < len(d.Assignments) && d.Mine(n) {
-			all = append(all, directory.Kept{Shard: n, Epoch: h.epochs[n]})
+		if n < len(d.Assignments) && d.IsLocal(n) {
+			all = append(all, directory.StoredShard{Shard: n, Epoch: h.epochs[n]})
 		}
 	}
 	return all
@@ -297,7 +297,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 			if grown.outgrown(o) {
 				return errFull
 			}
-			if d := o.p.o.Topology.Load(); d.Mine(d.Shard(uint16(slot))) {
+			if d := o.p.o.Topology.Load(); d.IsLocal(d.Shard(uint16(slot))) {
 				standby.Compare(o.p.o.Shards[d.Shard(uint16(slot))], slot, o.p.o.Log, l)
 			}
 			slot = (slot + 1) % directory.SlotCount
@@ -321,7 +321,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 	d := o.p.o.Topology.Load()
 	bare := func(a directory.Assignment) bool {
-		return a.Primary == d.Self && a.Bare && (a.PreferredPrimary == 0 || d.ReplicationFactor > 2)
+		return a.Primary == d.Self && a.UnderReplicated && (a.PreferredPrimary == 0 || d.ReplicationFactor > 2)
 	}
 	if !slices.ContainsFunc(d.Assignments, bare) {
 		return nil
@@ -338,10 +338,10 @@ func (o *remoteReplica) cover(ctx context.Context, l *link) error {
 		return err
 	}
 	o.has.Store(&h)
-	var all []directory.Kept
+	var all []directory.StoredShard
 	for i, a := range d.Assignments {
 		if bare(a) && o.p.everywhere(i, a.Epoch) {
-			all = append(all, directory.Kept{Shard: i, Epoch: a.Epoch})
+			all = append(all, directory.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
 	if len(all) == 0 {

@@ -43,7 +43,7 @@ type pair struct {
 }
 
 // AddCopy implements Catalog.
-func (p *pair) AddReplica(_ context.Context, at directory.Replica, has []directory.Kept) error {
+func (p *pair) AddReplica(_ context.Context, at directory.Replica, has []directory.StoredShard) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if at != (directory.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
@@ -63,10 +63,10 @@ func (p *pair) DropReplica(context.Context, directory.Replica, bool, bool) error
 }
 
 // Cover implements Catalog.
-func (p *pair) Cover(context.Context, []directory.Kept) error { return nil }
+func (p *pair) Cover(context.Context, []directory.StoredShard) error { return nil }
 
 // HandOver implements Catalog.
-func (p *pair) HandOver(context.Context, directory.Replica, []directory.Kept, bool) error {
+func (p *pair) HandOver(context.Context, directory.Replica, []directory.StoredShard, bool) error {
 	return errLacks
 }
 
@@ -96,7 +96,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
 	d := &directory.Topology{
-		Slots: directory.Even(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
+		Slots: directory.EvenSlots(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
 		Members: []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}, Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
@@ -109,8 +109,8 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o := Options{
 		Catalog: p, Log: log, Topology: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
-		Suspected: func(directory.Number) bool { return true },
-		Memory:    Memory{Room: func(directory.Number) bool { return true }, Spare: func() int64 { return math.MaxInt64 }},
+		Suspected: func(directory.MemberNumber) bool { return true },
+		Memory:    Memory{Room: func(directory.MemberNumber) bool { return true }, Spare: func() int64 { return math.MaxInt64 }},
 		Alone:     func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		Load: func() uint64 { return 0 }, Retry: time.Millisecond,
 		Links: func() netloop.Driver {

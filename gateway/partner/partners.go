@@ -25,10 +25,10 @@ import (
 
 // Catalog is what the cluster agrees on about the copies of this node's log. See cluster.Cluster.
 type Catalog interface {
-	AddReplica(ctx context.Context, at directory.Replica, has []directory.Kept) error
+	AddReplica(ctx context.Context, at directory.Replica, has []directory.StoredShard) error
 	DropReplica(ctx context.Context, at directory.Replica, alone, retained bool) error
-	Cover(ctx context.Context, has []directory.Kept) error
-	HandOver(ctx context.Context, to directory.Replica, shards []directory.Kept, lent bool) error
+	Cover(ctx context.Context, has []directory.StoredShard) error
+	HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool) error
 }
 
 // Options make Partners.
@@ -48,7 +48,7 @@ type Options struct {
 	// Outcomes returns the sagas that have committed on this node and may still be asked for.
 	Outcomes func() []changelog.Saga
 	// Suspected tells whether gossip suspects that a member is down.
-	Suspected func(directory.Number) bool
+	Suspected func(directory.MemberNumber) bool
 	Memory    Memory
 	// Alone tells whether this node reaches no other one.
 	Alone  func() bool
@@ -78,7 +78,7 @@ type Partners struct {
 	// partedBytes is what updateAccounts has charged for parted.
 	partedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
-	restarting map[directory.Number]directory.IncarnationID
+	restarting map[directory.MemberNumber]directory.IncarnationID
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
 	followed *directory.Topology
 }
@@ -101,7 +101,7 @@ func (t *tally) Stats() session.ReplicationStats {
 func New(o Options) *Partners {
 	o.Retry = cmp.Or(o.Retry, firstRetry)
 	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.IncarnationID]*localReplica{}, parted: map[int]parted{}}
-	p.restarting = map[directory.Number]directory.IncarnationID{}
+	p.restarting = map[directory.MemberNumber]directory.IncarnationID{}
 	p.links = sync.OnceValue(func() netloop.Driver {
 		p.started.Store(true)
 		return o.Links()
@@ -168,7 +168,7 @@ func (p *Partners) choose(d *directory.Topology) {
 		return
 	}
 	wanted, ready := wantedBy(d, p.theirs), true
-	maps.DeleteFunc(p.restarting, func(n directory.Number, was directory.IncarnationID) bool {
+	maps.DeleteFunc(p.restarting, func(n directory.MemberNumber, was directory.IncarnationID) bool {
 		m := d.Member(n)
 		return m == nil || !m.Restarting && m.IncarnationID == was || !wanted[directory.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
@@ -197,7 +197,7 @@ func (p *Partners) choose(d *directory.Topology) {
 // wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
 func wantedBy(d *directory.Topology, theirs map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
 	wanted := map[directory.Replica]bool{}
-	if d.Me() == nil {
+	if d.LocalMember() == nil {
 		return wanted
 	}
 	for _, a := range d.Assignments {
@@ -239,7 +239,7 @@ const recalledFor = time.Minute
 func (p *Partners) tidy(d *directory.Topology) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.followed = d; d.Me() == nil {
+	if p.followed = d; d.LocalMember() == nil {
 		return
 	}
 	for _, c := range p.ours { // the order has no effect
@@ -263,14 +263,14 @@ func (p *Partners) followedEpoch() uint64 {
 func (p *Partners) Expire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if d := p.followed; d != nil && d.Me() != nil {
+	if d := p.followed; d != nil && d.LocalMember() != nil {
 		p.prune(d)
 	}
 }
 
 // prune frees copies of processes that nobody will take over from, and shards that nobody goes on with. The caller holds p.mu.
 func (p *Partners) prune(d *directory.Topology) {
-	me := d.Me()
+	me := d.LocalMember()
 	for n, was := range p.parted {
 		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.PreferredPrimary != d.Self || a.Epoch > was.epoch+1 {
 			delete(p.parted, n)
@@ -282,7 +282,7 @@ func (p *Partners) prune(d *directory.Topology) {
 		switch {
 		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
 		case m != nil && m.IncarnationID == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
-		case m == nil && !c.endedFor(keptFor), !d.Gone(process) && d.Of(process) == nil:
+		case m == nil && !c.endedFor(keptFor), !d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
 		default:
 			delete(p.ours, process)
 			p.done.Go(c.drop)
@@ -377,7 +377,7 @@ func (p *Partners) Hand(process directory.IncarnationID, shards []int) (map[int]
 // Peek is that of session.Copying.
 func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	d := p.o.Topology.Load()
-	a, me := &d.Assignments[shard], d.Me()
+	a, me := &d.Assignments[shard], d.LocalMember()
 	primary := d.Member(a.Primary)
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false

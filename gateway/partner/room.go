@@ -23,7 +23,7 @@ var errFull = errors.New("the partner has no room for the copy within its maxmem
 // Memory tells who has room for copies.
 type Memory struct {
 	// Room tells whether a member is not full.
-	Room func(directory.Number) bool
+	Room func(directory.MemberNumber) bool
 	// Spare returns for how many more bytes this node has room.
 	Spare func() int64
 	// Node is charged with the memory of this node's replicas. It may be nil.

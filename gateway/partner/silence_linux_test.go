@@ -61,4 +61,4 @@ func TestSilentMachine(t *testing.T) {
 	})
 }
 
-func nobody(directory.Number) bool { return false }
+func nobody(directory.MemberNumber) bool { return false }

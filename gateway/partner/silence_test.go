@@ -72,7 +72,7 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 	defer p.mute.Store(false)
 	d := *p.where.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[0].Bare = true
+	d.Assignments[0].UnderReplicated = true
 	p.where.Advance(&d)
 	p.owner.Follow(&d)
 	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()

@@ -17,14 +17,14 @@ func recipientName(m *directory.Member) string { return fmt.Sprintf("%s/%d", m.I
 
 // isRecipient reports whether a peer has meant this process. A node that is not a member yet cannot tell, and says no.
 func (n *Net) isRecipient(name string) bool {
-	me := n.env.Topology.Load().Me()
+	me := n.env.Topology.Load().LocalMember()
 	return me != nil && name == recipientName(me)
 }
 
 // inCluster reports whether this node has learned that it is a member.
 func (n *Net) inCluster() bool {
 	d := n.env.Topology.Load()
-	return d.ClusterID != "" && d.Me() != nil
+	return d.ClusterID != "" && d.LocalMember() != nil
 }
 
 // Serve accepts peer connections and replication links on l until Stop, which closes l. An event loop gets a

@@ -27,7 +27,7 @@ func TestForward(t *testing.T) {
 		n.on(func() {
 			for i := range count {
 				to := 1 + i%2 // nodes 2 and 3
-				if !n.loop.Forward(directory.Number(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
+				if !n.loop.Forward(directory.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
 					t.Errorf("request %d was not sent", i)
 				}
 			}
@@ -131,7 +131,7 @@ func TestNothingOvertakesWhatWasPosted(t *testing.T) {
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := admitted(t, n, d, 2, 1)
-	for !h.Mailbox.TryAcquire() {
+	for !h.Mailbox.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
 	r.command(1, 0, n.request(9, "RPUSH", key(2, 1), "a"))
@@ -157,7 +157,7 @@ func TestPostedRequestsMeetTheFence(t *testing.T) {
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := admitted(t, n, d, 2, 1)
-	for !h.Mailbox.TryAcquire() {
+	for !h.Mailbox.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
 	r.command(1, 0, n.request(5, "SET", key(2, 1), "a"))
@@ -431,7 +431,7 @@ func TestLargeBothWays(t *testing.T) {
 				a := newAsking(t)
 				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
 				get := n.request(5, "GET", key(to-1, 1))
-				await(t, "the first value", func() bool { return n.do(directory.Number(to), "SET", key(to-1, 1), "x").content == "+OK" })
+				await(t, "the first value", func() bool { return n.do(directory.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK" })
 				const count = 24
 				open, sent := 0, 0
 				for sent < count || open > 0 {
@@ -439,7 +439,7 @@ func TestLargeBothWays(t *testing.T) {
 					if sent%2 == 0 {
 						r = set
 					}
-					if sent < count && n.forward(directory.Number(to), a, uint64(sent), r) {
+					if sent < count && n.forward(directory.MemberNumber(to), a, uint64(sent), r) {
 						sent, open = sent+1, open+1
 						continue
 					}

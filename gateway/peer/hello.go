@@ -24,9 +24,9 @@ const handshakeTimeout = 2 * time.Second
 type hello struct {
 	clusterID   string
 	id          string
-	number      directory.Number
+	number      directory.MemberNumber
 	incarnation uint64
-	to          directory.Number
+	to          directory.MemberNumber
 	least       uint64 // the oldest version of the streams that it speaks
 	// process is the incarnation of to that is meant: the next one knows nothing of what this
 	// one has promised, and must not be asked for it.
@@ -59,7 +59,7 @@ func parseHello(f *frame) (*hello, error) {
 	for i := range v {
 		v[i], b, ok = takeUint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.least, h.toIncarnation = directory.Number(v[0]), v[1], directory.Number(v[2]), v[3], v[4]
+	h.number, h.incarnation, h.to, h.least, h.toIncarnation = directory.MemberNumber(v[0]), v[1], directory.MemberNumber(v[2]), v[3], v[4]
 	if !ok || v[0] > directory.MaxMembers || v[2] > directory.MaxMembers {
 		return nil, errFrame
 	}
@@ -92,12 +92,12 @@ var errEarly = errors.New("this node is in no cluster yet")
 // admit tells why the node of h gets no stream here.
 func (n *Net) admit(h *hello) error {
 	d := n.env.Topology.Load()
-	me := d.Me()
+	me := d.LocalMember()
 	if d.ClusterID == "" || me == nil {
 		return errEarly
 	}
 	if h.clusterID != d.ClusterID {
-		return fmt.Errorf("it belongs to the cluster %s, this node to %s (%s)", h.clusterID, d.ClusterID, d.Cluster)
+		return fmt.Errorf("it belongs to the cluster %s, this node to %s (%s)", h.clusterID, d.ClusterID, d.ClusterName)
 	}
 	m := d.ByID(h.id)
 	switch {

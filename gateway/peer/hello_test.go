@@ -92,7 +92,7 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 func unaffected(t *testing.T, nodes []*node) {
 	t.Helper()
 	for i, n := range nodes {
-		to := directory.Number((i+1)%len(nodes) + 1)
+		to := directory.MemberNumber((i+1)%len(nodes) + 1)
 		if o := n.do(to, "SET", key(int(to)-1, 99), "x"); o.content != "+OK" {
 			t.Errorf("node %d to %d: %v", i+1, to, o)
 		}
@@ -119,7 +119,7 @@ func TestLaterVersionsAreWelcome(t *testing.T) {
 // A node that is in no cluster has no peers, whatever they say.
 func TestNobodyIsAdmittedByALoneNode(t *testing.T) {
 	n := start(t, options{})
-	for _, number := range []directory.Number{0, 1, 2} {
+	for _, number := range []directory.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, leastProtocol, 0}
 		r := dial(t, n)
 		if err := greet(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "no cluster") {

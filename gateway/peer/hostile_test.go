@@ -127,7 +127,7 @@ func TestMisplacedOrders(t *testing.T) {
 			t.Fatalf("%s: a panic", name)
 		}
 		for i, h := range n.node.Env.Shards {
-			if p := h.Mailbox.Recovered(); p != 0 {
+			if p := h.Mailbox.Panics(); p != 0 {
 				t.Fatalf("%s: shard %d has recovered from a panic", name, i)
 			}
 		}

@@ -55,12 +55,12 @@ func (l *leaving) apply(k kind) shard.Func {
 }
 
 // Order implements coordinator.Peers.
-func (n *Net) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+func (n *Net) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
 	return n.send(to, uint64(o.Saga)>>sagaSpread, kindSagaRequest, wire.AppendSagaRequest(nil, o))
 }
 
 // Answer implements coordinator.Peers.
-func (n *Net) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
+func (n *Net) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
 	return n.send(to, uint64(a.Saga)>>sagaSpread, kindSagaResponse, wire.AppendSagaResponse(nil, a))
 }
 
@@ -68,18 +68,18 @@ func (n *Net) SendResponse(to directory.Number, a *engine.SagaResponse) bool {
 const sagaSpread = 10
 
 // RemoveWaiter implements coordinator.Peers.
-func (n *Net) RemoveWaiter(to directory.Number, shard, db int, key []byte, id engine.SagaID) bool {
+func (n *Net) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
 	l := leaving{shard, db, id, key}
 	return n.send(to, uint64(id)>>sagaSpread, kindRemoveWaiter, l.append(nil))
 }
 
 // Unwatch implements coordinator.Peers.
-func (n *Net) Unwatch(to directory.Number, shard, db int, key []byte) bool {
+func (n *Net) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
 	l := leaving{shard: shard, db: db, key: key}
 	return n.send(to, 0, kindUnwatch, l.append(nil))
 }
 
-func (n *Net) send(to directory.Number, spread uint64, k kind, content []byte) bool {
+func (n *Net) send(to directory.MemberNumber, spread uint64, k kind, content []byte) bool {
 	s := n.any(to, spread)
 	return s != nil && s.post(k, 0, content)
 }

@@ -4,7 +4,7 @@ import "github.com/troupedb/troupe/actors/directory"
 
 // Link is one stream, as CLUSTER LINKS shows it.
 type Link struct {
-	Peer    directory.Number
+	Peer    directory.MemberNumber
 	Inbound bool  // the peer has opened it
 	Up      bool  // false: it is being dialled
 	Since   int64 // Unix milliseconds
@@ -15,7 +15,7 @@ type Link struct {
 func (n *Net) Links() (links []Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for number := range directory.Number(directory.MaxMembers + 1) {
+	for number := range directory.MemberNumber(directory.MaxMembers + 1) {
 		list := n.ready[number].Load()
 		if d := n.dialled[number]; d != nil && (list == nil || len(*list) == 0) {
 			links = append(links, Link{Peer: number})

@@ -27,7 +27,7 @@ type Asker interface {
 // Loop is the streams of one event loop. It belongs to the loop's goroutine.
 type Loop struct {
 	net   *Net
-	conns map[directory.Number]*outboundConn
+	conns map[directory.MemberNumber]*outboundConn
 	dirty []*outboundConn // those with frames to be sent
 	// dirtyOld is dirty's memory of the last turn, for the next one.
 	dirtyOld []*outboundConn
@@ -35,7 +35,7 @@ type Loop struct {
 	pins     map[*outboundConn]*pin // of requests over streams of other loops
 
 	lane uint64 // of its messages, 0: it has none of its own
-	ways map[directory.Number]*way
+	ways map[directory.MemberNumber]*way
 
 	response engine.SagaResponse // memory for the answers that arrive
 	runner   *saga.Runner        // runs calls of other nodes, nil: there was none yet
@@ -55,7 +55,7 @@ func (n *Net) NewLoop() *Loop {
 
 // stream returns the loop's stream to a peer, nil if there is none. Loops of single connections share all
 // streams.
-func (l *Loop) connTo(to directory.Number) *outboundConn {
+func (l *Loop) connTo(to directory.MemberNumber) *outboundConn {
 	if s := l.conns[to]; s != nil {
 		return s
 	}
@@ -67,17 +67,17 @@ func (l *Loop) connTo(to directory.Number) *outboundConn {
 
 // Forward sends a request to the node that has its shard. conn is the connection that waits for the reply.
 // It is false if nothing was sent, as there is no stream or the peer is too slow.
-func (l *Loop) Forward(to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
+func (l *Loop) Forward(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
 	return l.sendRequest(kindRequest, to, r, conn, asker, ticket)
 }
 
 // Call is Forward for a command on several keys that are all on that node. The node also refuses it if it
 // cannot run it at once.
-func (l *Loop) Call(to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
+func (l *Loop) Call(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
 	return l.sendRequest(kindCall, to, r, conn, asker, ticket)
 }
 
-func (l *Loop) sendRequest(k kind, to directory.Number, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
+func (l *Loop) sendRequest(k kind, to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
 	s := l.connTo(to)
 	switch {
 	case s == nil:
@@ -171,7 +171,7 @@ func (f foreign) Unknown(ticket uint64, request []byte) {
 }
 
 func newLoop(n *Net) *Loop {
-	return &Loop{net: n, conns: map[directory.Number]*outboundConn{}, ways: map[directory.Number]*way{}, pins: map[*outboundConn]*pin{}}
+	return &Loop{net: n, conns: map[directory.MemberNumber]*outboundConn{}, ways: map[directory.MemberNumber]*way{}, pins: map[*outboundConn]*pin{}}
 }
 
 // EmitLater makes the loop call e at the end of this turn.

@@ -16,16 +16,16 @@ type messages struct {
 	others *Loop // sends for goroutines without a Loop, and for loops of single connections; guarded by mu
 
 	receivedMu sync.Mutex
-	received   map[directory.Number]*lanes
+	received   map[directory.MemberNumber]*lanes
 
-	onOpen func(to directory.Number)
+	onOpen func(to directory.MemberNumber)
 }
 
 // OnOpen calls f, on the stream's loop, whenever the first stream to a peer is up. It must be called before
 // streams are opened.
-func (n *Net) OnOpen(f func(to directory.Number)) {
+func (n *Net) OnOpen(f func(to directory.MemberNumber)) {
 	if others := n.messages.onOpen; others != nil {
-		n.messages.onOpen = func(to directory.Number) {
+		n.messages.onOpen = func(to directory.MemberNumber) {
 			others(to)
 			f(to)
 		}
@@ -46,7 +46,7 @@ type way struct {
 
 // Tell sends a message, which may be lost. The messages of one loop arrive in order and, on the loop's own
 // stream, after the requests that it has forwarded before.
-func (l *Loop) Tell(to directory.Number, t Topic, content []byte) bool {
+func (l *Loop) Tell(to directory.MemberNumber, t Topic, content []byte) bool {
 	if l.net.shared || l.lane == 0 {
 		return l.net.Tell(to, t, content)
 	}
@@ -54,18 +54,18 @@ func (l *Loop) Tell(to directory.Number, t Topic, content []byte) bool {
 }
 
 // Tell is Loop.Tell for goroutines without a Loop. Their messages arrive in order.
-func (n *Net) Tell(to directory.Number, t Topic, content []byte) bool {
+func (n *Net) Tell(to directory.MemberNumber, t Topic, content []byte) bool {
 	return n.TellOf(to, t, content, nil)
 }
 
 // TellOf is Tell for a message in two parts.
-func (n *Net) TellOf(to directory.Number, t Topic, head, rest []byte) bool {
+func (n *Net) TellOf(to directory.MemberNumber, t Topic, head, rest []byte) bool {
 	n.messages.mu.Lock()
 	defer n.messages.mu.Unlock()
 	return n.messages.others.tell(to, t, head, rest)
 }
 
-func (l *Loop) tell(to directory.Number, t Topic, head, rest []byte) bool {
+func (l *Loop) tell(to directory.MemberNumber, t Topic, head, rest []byte) bool {
 	w := l.ways[to]
 	if w == nil {
 		w = &way{}

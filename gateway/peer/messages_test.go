@@ -13,8 +13,8 @@ import (
 func TestMessagesThatComeTooLate(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
-	n := &Net{topics: map[Topic]Listener{}, messages: messages{received: map[directory.Number]*lanes{}}}
-	n.Listen(topic, func(_ directory.Number, content []byte, _ func([]byte)) error {
+	n := &Net{topics: map[Topic]Listener{}, messages: messages{received: map[directory.MemberNumber]*lanes{}}}
+	n.Listen(topic, func(_ directory.MemberNumber, content []byte, _ func([]byte)) error {
 		if got = append(got, string(content)); string(content) == "bad" {
 			return errFrame
 		}

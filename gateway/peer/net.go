@@ -77,7 +77,7 @@ type Net struct {
 	done   sync.WaitGroup
 
 	mu      sync.Mutex
-	dialled map[directory.Number]*dialled
+	dialled map[directory.MemberNumber]*dialled
 	ready   [directory.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
 
 	reach
@@ -92,10 +92,10 @@ func New(o Options) *Net {
 	n := &Net{
 		Options: o, env: o.Env, sagas: o.Sagas,
 		steps:   stepsOf(o.Env.Table),
-		dialled: map[directory.Number]*dialled{}, topics: map[Topic]Listener{},
+		dialled: map[directory.MemberNumber]*dialled{}, topics: map[Topic]Listener{},
 	}
 	n.refusals.logger = o.Logger
-	n.messages.received, n.messages.others = map[directory.Number]*lanes{}, newLoop(n)
+	n.messages.received, n.messages.others = map[directory.MemberNumber]*lanes{}, newLoop(n)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -113,7 +113,7 @@ func (n *Net) Stop() { n.cancel() }
 func (n *Net) Wait() { n.done.Wait() }
 
 // Reachable tells whether there is a stream to the node.
-func (n *Net) Reachable(to directory.Number) bool { return n.any(to, 0) != nil }
+func (n *Net) Reachable(to directory.MemberNumber) bool { return n.any(to, 0) != nil }
 
 // Refused returns how many connections and frames were refused.
 func (n *Net) Refused() uint64 { return n.refusals.count.Load() }
@@ -130,7 +130,7 @@ func (n *Net) refuse(remote string, why error) {
 }
 
 // any returns one of the streams to a peer, nil if there is none.
-func (n *Net) any(to directory.Number, spread uint64) *outboundConn {
+func (n *Net) any(to directory.MemberNumber, spread uint64) *outboundConn {
 	list := n.ready[to].Load()
 	if list == nil || len(*list) == 0 {
 		return nil
@@ -205,7 +205,7 @@ func (n *Net) Update(d *directory.Topology) {
 
 // Suspect says whether a peer is suspected to be down. If so, its streams are closed, which ends all requests to it,
 // and dialled again.
-func (n *Net) Suspect(number directory.Number, suspected bool) {
+func (n *Net) Suspect(number directory.MemberNumber, suspected bool) {
 	n.suspected[number].Store(suspected)
 	if suspected {
 		n.sever(number)
@@ -213,7 +213,7 @@ func (n *Net) Suspect(number directory.Number, suspected bool) {
 }
 
 // sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
-func (n *Net) sever(number directory.Number) {
+func (n *Net) sever(number directory.MemberNumber) {
 	if list := n.ready[number].Load(); list != nil {
 		for _, s := range *list {
 			s.conn.Post(func() { netloop.Abort(s.conn) })
@@ -331,7 +331,7 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 		return nil, err
 	}
 	d := n.env.Topology.Load()
-	me := d.Me()
+	me := d.LocalMember()
 	if me == nil {
 		c.Close()
 		return nil, errFrame

@@ -15,7 +15,7 @@ import (
 )
 
 // replace starts another process of the member number in nodes.
-func replace(t *testing.T, nodes []*node, d *directory.Topology, number directory.Number, o options) *directory.Topology {
+func replace(t *testing.T, nodes []*node, d *directory.Topology, number directory.MemberNumber, o options) *directory.Topology {
 	t.Helper()
 	n := start(t, o)
 	next := changed(d, func(d *directory.Topology) {
@@ -29,7 +29,7 @@ func replace(t *testing.T, nodes []*node, d *directory.Topology, number director
 	})
 	nodes[number-1] = n
 	for i, n := range nodes {
-		n.follow(next, directory.Number(i+1))
+		n.follow(next, directory.MemberNumber(i+1))
 	}
 	return next
 }
@@ -46,7 +46,7 @@ func TestPeerRestarts(t *testing.T) {
 		}
 		// The key's shard is busy, so that the request stays there.
 		h := nodes[1].node.Env.Shards[1]
-		for !h.Mailbox.TryAcquire() {
+		for !h.Mailbox.TryLock() {
 			time.Sleep(time.Millisecond)
 		}
 		n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "y"))
@@ -150,7 +150,7 @@ func TestMail(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		var mu sync.Mutex
 		var got []string
-		hear := func(from directory.Number, content []byte, response func([]byte)) error {
+		hear := func(from directory.MemberNumber, content []byte, response func([]byte)) error {
 			mu.Lock()
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%d %s", from, content))
@@ -195,7 +195,7 @@ func TestMail(t *testing.T) {
 func TestAsk(t *testing.T) {
 	const topic Topic = 'A'
 	eachDriver(t, func(t *testing.T, portable bool) {
-		response := func(_ directory.Number, content []byte, response func([]byte)) error {
+		response := func(_ directory.MemberNumber, content []byte, response func([]byte)) error {
 			own := append([]byte("you said "), content...)
 			if strings.HasPrefix(string(content), "slow") {
 				go func() { time.Sleep(time.Millisecond); response(own) }()
@@ -362,7 +362,7 @@ func TestStopLeavesNothing(t *testing.T) {
 				n.follow(changed(d, func(d *directory.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := d.Members[1]
-						m.Number, m.ID, m.PeerPort = directory.Number(3+i), fmt.Sprint(i), port
+						m.Number, m.ID, m.PeerPort = directory.MemberNumber(3+i), fmt.Sprint(i), port
 						d.Members = append(d.Members, m)
 					}
 				}), 1)

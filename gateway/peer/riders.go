@@ -13,13 +13,13 @@ import (
 type Riders interface {
 	// Board tells that requests of a node are served now; false: nothing will ride. After true, Take returns the message
 	// that goes with a reply, nil if there is none, and Alight must follow.
-	Board(to directory.Number) bool
-	Take(to directory.Number) (Topic, []byte)
-	Alight(to directory.Number)
+	Board(to directory.MemberNumber) bool
+	Take(to directory.MemberNumber) (Topic, []byte)
+	Alight(to directory.MemberNumber)
 	// Dropped tells that a stream has ended on which riders went to a node, and Missed one on which they may have come
 	// from it. The last of them may be lost.
-	Dropped(to directory.Number)
-	Missed(from directory.Number)
+	Dropped(to directory.MemberNumber)
+	Missed(from directory.MemberNumber)
 }
 
 // rides is what a stream that is served knows of riders.
@@ -28,13 +28,13 @@ type rides struct {
 	carried bool   // the stream has had one of Riders
 }
 
-func (r *rides) board(by Riders, to directory.Number) {
+func (r *rides) board(by Riders, to directory.MemberNumber) {
 	if by != nil && by.Board(to) {
 		r.boarded = by
 	}
 }
 
-func (r *rides) alight(to directory.Number) {
+func (r *rides) alight(to directory.MemberNumber) {
 	if by := r.boarded; by != nil {
 		r.boarded = nil
 		by.Alight(to)

@@ -55,14 +55,14 @@ func await(t testing.TB, what string, ok func() bool) {
 // plan returns a directory of n members that own the shards in turn.
 func plan(n int) *directory.Topology {
 	d := &directory.Topology{
-		Slots: slots, Epoch: 2, ClusterID: clusterID, Cluster: "test", Assignments: make([]directory.Assignment, shards),
+		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]directory.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 5}
+		d.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%n + 1), Epoch: 5}
 	}
 	for i := range n {
 		d.Members = append(d.Members, directory.Member{
-			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
+			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
 			Host: "127.0.0.1", Incarnation: uint64(100 + i),
 		})
 	}
@@ -224,7 +224,7 @@ func (n *node) join() {
 }
 
 // follow makes the node follow d as the member self, and waits for its shards.
-func (n *node) follow(d *directory.Topology, self directory.Number) {
+func (n *node) follow(d *directory.Topology, self directory.MemberNumber) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
@@ -240,7 +240,7 @@ func (n *node) follow(d *directory.Topology, self directory.Number) {
 
 // atRest tells whether a shard would carry a request out at once.
 func atRest(h *shard.Handle) bool {
-	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryAcquire() {
+	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryLock() {
 		return false
 	}
 	h.Mailbox.Unlock()
@@ -265,7 +265,7 @@ func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) 
 		d.Members[i].PeerPort = n.addr.Port
 	}
 	for i, n := range nodes {
-		n.follow(d, directory.Number(i+1))
+		n.follow(d, directory.MemberNumber(i+1))
 	}
 	for _, n := range nodes {
 		n.joined(d)
@@ -287,7 +287,7 @@ func (n *node) joined(d *directory.Topology) {
 	}
 }
 
-var slots = directory.Even(shards)
+var slots = directory.EvenSlots(shards)
 
 // key returns a key of a shard, one of many.
 func key(index, which int) string {
@@ -353,13 +353,13 @@ func (a *asking) next() outcome {
 }
 
 // forward sends a request from the client's loop; false: it was not sent.
-func (n *node) forward(to directory.Number, a *asking, ticket uint64, r *wire.Request) (sent bool) {
+func (n *node) forward(to directory.MemberNumber, a *asking, ticket uint64, r *wire.Request) (sent bool) {
 	n.on(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
 	return sent
 }
 
 // do forwards one command and returns what comes of it.
-func (n *node) do(to directory.Number, args ...string) outcome {
+func (n *node) do(to directory.MemberNumber, args ...string) outcome {
 	n.t.Helper()
 	a := newAsking(n.t)
 	if !n.forward(to, a, 1, n.request(5, args...)) {
@@ -400,7 +400,7 @@ func dial(t testing.TB, n *node) *raw {
 }
 
 func authenticate(t testing.TB, c net.Conn, n *node) error {
-	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Topology.Load().Me()))
+	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Topology.Load().LocalMember()))
 }
 
 func dialUnauthenticated(t testing.TB, n *node) *raw {
@@ -417,13 +417,13 @@ func dialUnauthenticated(t testing.TB, n *node) *raw {
 }
 
 // greeting is the hello of a member of d to another.
-func greeting(n *node, d *directory.Topology, from, to directory.Number) *hello {
+func greeting(n *node, d *directory.Topology, from, to directory.MemberNumber) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, leastProtocol, d.Member(to).Incarnation}
 }
 
 // admitted connects to a node as a member.
-func admitted(t testing.TB, n *node, d *directory.Topology, from, to directory.Number) *raw {
+func admitted(t testing.TB, n *node, d *directory.Topology, from, to directory.MemberNumber) *raw {
 	t.Helper()
 	r := dial(t, n)
 	if err := greet(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {

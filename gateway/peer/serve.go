@@ -17,9 +17,9 @@ type serving struct {
 	loop *Loop
 	conn *netloop.Conn
 
-	from        directory.Number // 0 before its hello
-	patient     *time.Timer      // until then
-	incarnation uint64           // its incarnation
+	from        directory.MemberNumber // 0 before its hello
+	patient     *time.Timer            // until then
+	incarnation uint64                 // its incarnation
 	lanes       *lanes
 	barrier     barrier
 	rides       rides
@@ -257,7 +257,7 @@ func (s *serving) refuse(f *frame, index int, generation uint64) {
 // acquire releases the mailbox that is owned and acquires h's.
 func (s *serving) acquire(h *shard.Handle) bool {
 	s.unlockShard()
-	if !h.Mailbox.TryAcquireSpin() {
+	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
 	s.locked = h

@@ -26,7 +26,7 @@ const (
 type outboundConn struct {
 	net  *Net
 	loop *Loop
-	to   directory.Number
+	to   directory.MemberNumber
 	conn *netloop.Conn
 
 	out   []byte // frames that the connection has not been given, from sent on

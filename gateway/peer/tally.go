@@ -9,7 +9,7 @@ import (
 
 // Tally asks another node for its tally. The asker gets the answer for ReadTally, which is never Refused. It is false if
 // nothing was sent, as the loop has no stream of its own.
-func (l *Loop) Tally(to directory.Number, asker Asker, ticket uint64) bool {
+func (l *Loop) Tally(to directory.MemberNumber, asker Asker, ticket uint64) bool {
 	s := l.conns[to]
 	if s == nil || s.loop != l || s.full() {
 		return false

@@ -15,9 +15,9 @@ import (
 )
 
 // certified returns what a node of an authority presents and demands.
-func certified(t *testing.T, authority transport.Pair) *transport.TLS {
+func certified(t *testing.T, authority transport.KeyPair) *transport.TLS {
 	t.Helper()
-	pair, err := transport.MakeCertificate(authority, "127.0.0.1")
+	pair, err := transport.NewCertificate(authority, "127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,9 +38,9 @@ func certified(t *testing.T, authority transport.Pair) *transport.TLS {
 	return c
 }
 
-func newAuthority(t *testing.T) transport.Pair {
+func newAuthority(t *testing.T) transport.KeyPair {
 	t.Helper()
-	pair, err := transport.MakeAuthority("test")
+	pair, err := transport.NewAuthority("test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestTLS(t *testing.T) {
 			nodes, d := cluster(t, 3, o)
 			large := strings.Repeat("x", 3<<20)
 			for i, n := range nodes {
-				to := directory.Number((i+1)%3 + 1)
+				to := directory.MemberNumber((i+1)%3 + 1)
 				k := key(int(to)-1, 1)
 				if o := n.do(to, "SET", k, large); o.content != "+OK" {
 					t.Fatal(o)

@@ -18,7 +18,7 @@ type Topic byte
 // Listener handles the messages and questions of a topic, on an event loop, without blocking. content is
 // valid during the call. answer is nil for a message; for a question it must be called once, from any
 // goroutine, at any time. An error tells that the content is malformed, and ends the stream.
-type Listener func(from directory.Number, content []byte, response func([]byte)) error
+type Listener func(from directory.MemberNumber, content []byte, response func([]byte)) error
 
 // Listen sets the listener of a topic. It must be called before streams are opened.
 func (n *Net) Listen(t Topic, f Listener) {
@@ -30,7 +30,7 @@ func (n *Net) Listen(t Topic, f Listener) {
 
 // Ask sends a question. then is called once, on any goroutine, with the answer, or with false if there is
 // none within askPatience.
-func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(response []byte, ok bool)) {
+func (n *Net) Ask(to directory.MemberNumber, t Topic, content []byte, then func(response []byte, ok bool)) {
 	s := n.any(to, 0)
 	if s == nil {
 		then(nil, false)
@@ -52,7 +52,7 @@ func (n *Net) Ask(to directory.Number, t Topic, content []byte, then func(respon
 var errSilent = errors.New("its node does not answer")
 
 // Await is Ask for a goroutine that waits for the answer.
-func Await(ctx context.Context, n *Net, to directory.Number, t Topic, question []byte) ([]byte, error) {
+func Await(ctx context.Context, n *Net, to directory.MemberNumber, t Topic, question []byte) ([]byte, error) {
 	type told struct {
 		answer []byte
 		ok     bool
@@ -134,7 +134,7 @@ func (n *Net) told(by *outboundConn, id uint64, content []byte) {
 }
 
 // hear gives a message or a question to its listener.
-func (n *Net) hear(from directory.Number, content []byte, answer func([]byte)) error {
+func (n *Net) hear(from directory.MemberNumber, content []byte, answer func([]byte)) error {
 	if len(content) == 0 {
 		return errFrame
 	}

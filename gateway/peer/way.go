@@ -22,10 +22,10 @@ type reach struct {
 }
 
 // Suspected tells whether a peer is suspected to be down.
-func (r *reach) Suspected(number directory.Number) bool { return r.suspected[number].Load() }
+func (r *reach) Suspected(number directory.MemberNumber) bool { return r.suspected[number].Load() }
 
 // Unreached returns for how many milliseconds there has been no way to a peer that is not down, 0 if there is one.
-func (r *reach) Unreached(number directory.Number) int64 {
+func (r *reach) Unreached(number directory.MemberNumber) int64 {
 	if since := r.lost[number].Load(); since != nil {
 		return time.Since(*since).Milliseconds()
 	}
@@ -33,7 +33,7 @@ func (r *reach) Unreached(number directory.Number) int64 {
 }
 
 // lose notes that the way to a peer was lost so long ago, unless that is known. It holds until a stream is opened.
-func (r *reach) lose(number directory.Number, ago time.Duration) {
+func (r *reach) lose(number directory.MemberNumber, ago time.Duration) {
 	r.lost[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
 }
 

@@ -33,7 +33,7 @@ type topic struct {
 }
 
 // indexOf returns where the interest of a node is, -1: it has none.
-func (t *topic) indexOf(node directory.Number) int {
+func (t *topic) indexOf(node directory.MemberNumber) int {
 	return slices.IndexFunc(t.remote, func(i interest) bool { return i.node == node })
 }
 
@@ -58,8 +58,8 @@ type Hub struct {
 	local       [kinds]int // topics that somebody listens to here
 	version     uint64     // grows with each change of who listens here
 	incarnation uint64     // of this node's process
-	peers       map[directory.Number]*peerNode
-	all         []directory.Number // peers that get everything; replaced, not changed
+	peers       map[directory.MemberNumber]*peerNode
+	all         []directory.MemberNumber // peers that get everything; replaced, not changed
 	waits       []*wait
 	// serials are the numbers of the last lists sent, by node. They grow even after this node has
 	// forgotten a peer: that may still remember this node.
@@ -68,7 +68,7 @@ type Hub struct {
 
 // New returns a hub without listeners.
 func New() *Hub {
-	h := &Hub{sessions: map[*session.Session]*subscriber{}, boxes: map[any]*mailbox{}, peers: map[directory.Number]*peerNode{}}
+	h := &Hub{sessions: map[*session.Session]*subscriber{}, boxes: map[any]*mailbox{}, peers: map[directory.MemberNumber]*peerNode{}}
 	for k := range h.topics {
 		h.topics[k] = map[string]*topic{}
 	}

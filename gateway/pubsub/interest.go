@@ -11,7 +11,7 @@ var errMalformed = errors.New("malformed message of publish/subscribe")
 
 // interest is how many listen to a topic on another node.
 type interest struct {
-	node  directory.Number
+	node  directory.MemberNumber
 	count uint32
 	round uint64 // of the list that had it last, or that was last when it changed
 }

@@ -40,7 +40,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not answer a second time
-	case slices.ContainsFunc(s.Server.Others(), func(n directory.Number) bool { return d.Lacks(n, monitorSpec.Number) }):
+	case slices.ContainsFunc(s.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
 		r.Out.Error(saga.ErrOlder)
 	default:
 		h.subscribe(s, commands, nil)

@@ -35,7 +35,7 @@ const (
 
 // peerNode is another node: what it was told of this node's listeners, and what it has told of its own.
 type peerNode struct {
-	number      directory.Number
+	number      directory.MemberNumber
 	incarnation uint64 // of its process: another one knows nothing, and is not known
 	told        told
 	heard       heard
@@ -69,7 +69,7 @@ func (d *heard) everything() bool { return !d.complete || d.overflow }
 // overlap.
 func (h *Hub) Follow(d *directory.Topology) {
 	h.mu.Lock()
-	if me := d.Me(); me != nil {
+	if me := d.LocalMember(); me != nil {
 		h.incarnation = me.Incarnation
 	}
 	for number, p := range h.peers {
@@ -125,7 +125,7 @@ func (h *Hub) reflect() {
 }
 
 // opened is called when the first stream to a peer is up.
-func (h *Hub) opened(to directory.Number) {
+func (h *Hub) opened(to directory.MemberNumber) {
 	h.mu.Lock()
 	p := h.peers[to]
 	if p != nil {
@@ -218,7 +218,7 @@ func (h *Hub) next(p *peerNode) (l list, through uint64) {
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.local()
 		}
-		if key.kind != commands || !h.server.Env.Topology.Load().Lacks(p.number, monitorSpec.Number) {
+		if key.kind != commands || !h.server.Env.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
 			l.entries = appendEntry(l.entries, key, uint32(count))
 		}
 		if delete(t.dirty, key); len(l.entries) >= listBytes {
@@ -262,7 +262,7 @@ func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 }
 
 // receiveInterest takes a list of a peer.
-func (h *Hub) receiveInterest(from directory.Number, content []byte, answer func([]byte)) error {
+func (h *Hub) receiveInterest(from directory.MemberNumber, content []byte, answer func([]byte)) error {
 	l, err := parseList(content)
 	if err != nil || answer == nil {
 		return errMalformed

@@ -14,7 +14,7 @@ import (
 // sender sends messages to other nodes and keeps them in order: *peer.Loop for a session on its
 // loop, *peer.Net for all others together.
 type sender interface {
-	Tell(to directory.Number, t peer.Topic, content []byte) bool
+	Tell(to directory.MemberNumber, t peer.Topic, content []byte) bool
 }
 
 // senderOf returns a session's sender. It is called on the session's loop or, once the
@@ -28,7 +28,7 @@ func (h *Hub) senderOf(s *session.Session) sender {
 
 // target is another node that gets a message, and how many listeners it has.
 type target struct {
-	node  directory.Number
+	node  directory.MemberNumber
 	count int
 }
 
@@ -221,7 +221,7 @@ func (h *Hub) receivers(k kind, name []byte) (n int, some bool) {
 
 // receive returns the function that takes other nodes' messages, or their keyspace events.
 func (h *Hub) receive(events bool) peer.Listener {
-	return func(_ directory.Number, content []byte, answer func([]byte)) error {
+	return func(_ directory.MemberNumber, content []byte, answer func([]byte)) error {
 		k, name, message, err := parseMessage(content)
 		if err != nil || answer != nil {
 			return errMalformed

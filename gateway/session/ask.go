@@ -33,7 +33,7 @@ type HereHandler func(srv *Server, args [][]byte, w *reply.Writer)
 
 // Told is a node's answer to a question.
 type Told struct {
-	From  directory.Number
+	From  directory.MemberNumber
 	Reply []byte // nil: it has not answered, or has failed with an internal error
 }
 
@@ -41,7 +41,7 @@ type Told struct {
 type Answers []Told
 
 // Each calls f with each answer.
-func (a Answers) Each(f func(from directory.Number, v reply.Value)) {
+func (a Answers) Each(f func(from directory.MemberNumber, v reply.Value)) {
 	for i := range a {
 		if a[i].Reply != nil {
 			v, _ := reply.Parse(a[i].Reply)
@@ -52,7 +52,7 @@ func (a Answers) Each(f func(from directory.Number, v reply.Value)) {
 
 // Sum adds up answers that are integers.
 func (a Answers) Sum() (sum int64) {
-	a.Each(func(_ directory.Number, v reply.Value) { sum += v.Int })
+	a.Each(func(_ directory.MemberNumber, v reply.Value) { sum += v.Int })
 	return sum
 }
 
@@ -82,12 +82,12 @@ func (srv *Server) newClientID() uint64 {
 const clientNodeBits = 10
 
 // NodeOfClient returns the number of the node that a client is connected to.
-func NodeOfClient(id int64) directory.Number {
-	return directory.Number(id & (1<<clientNodeBits - 1))
+func NodeOfClient(id int64) directory.MemberNumber {
+	return directory.MemberNumber(id & (1<<clientNodeBits - 1))
 }
 
 // Others returns the other nodes of the cluster, without those that are down.
-func (srv *Server) Others() (others []directory.Number) {
+func (srv *Server) Others() (others []directory.MemberNumber) {
 	d := srv.Env.Topology.Load()
 	if len(d.Members) < 2 || srv.PeerNet == nil {
 		return nil
@@ -103,15 +103,15 @@ func (srv *Server) Others() (others []directory.Number) {
 // unknownElsewhere tells whether a command concerns all nodes, and one of them does not know it.
 func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 	d := srv.Env.Topology.Load()
-	return d.Mixed && srv.commands[cmd.ID].Here != nil &&
-		slices.ContainsFunc(srv.Others(), func(n directory.Number) bool { return d.Lacks(n, cmd.Number) })
+	return d.MixedVersions && srv.commands[cmd.ID].Here != nil &&
+		slices.ContainsFunc(srv.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
 }
 
 // AttachStreams sets the server's streams to other nodes, before they are opened.
 func (srv *Server) AttachPeerNet(n *peer.Net) {
 	srv.PeerNet = n
 	n.Listen(topicCalled, srv.scriptCallsListener())
-	n.Listen(topicAsk, func(_ directory.Number, content []byte, answer func([]byte)) error {
+	n.Listen(topicAsk, func(_ directory.MemberNumber, content []byte, answer func([]byte)) error {
 		out, err := srv.hear(content)
 		if err == nil && answer != nil {
 			answer(out)
@@ -142,7 +142,7 @@ func (srv *Server) hear(content []byte) (out []byte, err error) {
 
 // Ask asks nodes for their part of a command. then is called once, on any goroutine: when all have answered,
 // when enough is true for an answer, or after askPatience.
-func (srv *Server) Ask(to []directory.Number, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(Answers)) {
+func (srv *Server) Ask(to []directory.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(Answers)) {
 	if len(to) == 0 {
 		then(nil)
 		return
@@ -166,7 +166,7 @@ type gathering struct {
 	over    bool
 }
 
-func newGathering(to []directory.Number, enough func(reply.Value) bool, then func(Answers)) *gathering {
+func newGathering(to []directory.MemberNumber, enough func(reply.Value) bool, then func(Answers)) *gathering {
 	g := &gathering{answers: make(Answers, len(to)), left: len(to), enough: enough, then: then}
 	for i, n := range to {
 		g.answers[i].From = n
@@ -239,7 +239,7 @@ func parseQuestion(b []byte) (id uint64, args [][]byte, err error) {
 // AskOthers asks all other nodes for their part of the command, unless it concerns this node alone. The client
 // waits. When they have answered, then writes the reply.
 func (r *LocalCall) AskOthers(s *Session, then func(r *LocalCall, a Answers)) {
-	var others []directory.Number
+	var others []directory.MemberNumber
 	if !s.Port.OfNode(r.Cmd) {
 		others = s.Server.Others()
 	}
@@ -247,7 +247,7 @@ func (r *LocalCall) AskOthers(s *Session, then func(r *LocalCall, a Answers)) {
 }
 
 // AskNodes is AskOthers for some nodes, with other words.
-func (r *LocalCall) AskNodes(s *Session, to []directory.Number, args [][]byte, then func(r *LocalCall, a Answers)) {
+func (r *LocalCall) AskNodes(s *Session, to []directory.MemberNumber, args [][]byte, then func(r *LocalCall, a Answers)) {
 	if len(to) == 0 || r.Tx != nil {
 		then(r, nil)
 		return

@@ -69,7 +69,7 @@ func TestGathering(t *testing.T) {
 	} {
 		called := 0
 		var got Answers
-		g := newGathering([]directory.Number{1, 2, 3}, c.enough, func(a Answers) { called, got = called+1, a })
+		g := newGathering([]directory.MemberNumber{1, 2, 3}, c.enough, func(a Answers) { called, got = called+1, a })
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d answers", c.name, called, i)

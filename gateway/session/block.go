@@ -74,7 +74,7 @@ func (s *Session) block(from int64, call *saga.Call, why *saga.Blocked) {
 // remote tells whether one of the keys is on another node. Then the shard that has an element first asks
 // this node, which runs the call again as the waiter's saga.
 func (b *blocking) remote(d *directory.Topology) bool {
-	return slices.ContainsFunc(b.stands, func(at stand) bool { return !d.Mine(at.shard) })
+	return slices.ContainsFunc(b.stands, func(at stand) bool { return !d.IsLocal(at.shard) })
 }
 
 // keep prepares the call to run again as a saga of its own. If it blocks again, the client's wait goes on.

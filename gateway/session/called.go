@@ -87,7 +87,7 @@ func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.
 
 // hearCalled returns the listener of topicCalled.
 func (srv *Server) scriptCallsListener() peer.Listener {
-	return func(_ directory.Number, content []byte, _ func([]byte)) error {
+	return func(_ directory.MemberNumber, content []byte, _ func([]byte)) error {
 		calls := make([]saga.ScriptCall, 0, 8)
 		for len(content) > 0 {
 			number, n := binary.Uvarint(content)

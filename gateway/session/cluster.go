@@ -22,11 +22,11 @@ type Cluster interface {
 	Rebalance(ctx context.Context) (moves int, err error)
 	// Drain tells a member to hand its shards over. It returns once the catalog
 	// has it; Status shows how far that has come.
-	Drain(ctx context.Context, node directory.Number) error
+	Drain(ctx context.Context, node directory.MemberNumber) error
 	// Forget removes a member that is down. What it had in memory is given up.
-	Remove(ctx context.Context, node directory.Number) error
+	Remove(ctx context.Context, node directory.MemberNumber) error
 	// Move begins to move a shard.
-	Move(ctx context.Context, shard int, to directory.Number) error
+	Move(ctx context.Context, shard int, to directory.MemberNumber) error
 	// Links returns the streams between this node and its peers. It does not wait.
 	Links() []Link
 }
@@ -113,12 +113,12 @@ const Unknown = -1
 // ClusterStatus is what `troupe cluster status` shows. Its JSON is for programs,
 // so names stay. Times are Unix milliseconds, 0: never.
 type ClusterStatus struct {
-	ID     string             `json:"id"`
-	Name   string             `json:"name"`
-	Epoch  uint64             `json:"epoch"`
-	Self   directory.Number   `json:"self"`   // who answers
-	Leader directory.Number   `json:"leader"` // of the catalog, 0: not known
-	Voters []directory.Number `json:"voters"`
+	ID     string                   `json:"id"`
+	Name   string                   `json:"name"`
+	Epoch  uint64                   `json:"epoch"`
+	Self   directory.MemberNumber   `json:"self"`   // who answers
+	Leader directory.MemberNumber   `json:"leader"` // of the catalog, 0: not known
+	Voters []directory.MemberNumber `json:"voters"`
 	// Quorum: who answers is in touch with most voters. Without, it serves no keys, and
 	// does not know how the others are.
 	Quorum bool `json:"quorum"`
@@ -168,11 +168,11 @@ type ReplicationStatus struct {
 
 // TakeoverStatus tells that a node has taken over what another one had.
 type FailoverStatus struct {
-	From   directory.Number `json:"from"`
-	To     directory.Number `json:"to"`
-	At     int64            `json:"at"`
-	Silent int64            `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
-	Shards int              `json:"shards"`
+	From   directory.MemberNumber `json:"from"`
+	To     directory.MemberNumber `json:"to"`
+	At     int64                  `json:"at"`
+	Silent int64                  `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
+	Shards int                    `json:"shards"`
 }
 
 // MissingStatus is what nodes had that are not there.
@@ -184,21 +184,21 @@ type MissingStatus struct {
 
 // NodeStatus is one member.
 type NodeStatus struct {
-	Number      directory.Number `json:"number"`
-	ID          string           `json:"id"`
-	Name        string           `json:"name"`
-	Zone        string           `json:"zone"`
-	State       string           `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
-	Since       int64            `json:"since"`
-	Host        string           `json:"host"`
-	ClientPort  int              `json:"client_port"`
-	SlotsPort   int              `json:"slots_port"`   // of the Redis Cluster; 0: it has none
-	ConsolePort int              `json:"console_port"` // 0 if it has no console.
-	GossipPort  int              `json:"gossip_port"`
-	ActorPort   int              `json:"actor_port"`
-	PeerPort    int              `json:"stream_port"`
-	Incarnation uint64           `json:"incarnation"`
-	Heard       int64            `json:"heard"` // when its last heartbeat was
+	Number      directory.MemberNumber `json:"number"`
+	ID          string                 `json:"id"`
+	Name        string                 `json:"name"`
+	Zone        string                 `json:"zone"`
+	State       string                 `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
+	Since       int64                  `json:"since"`
+	Host        string                 `json:"host"`
+	ClientPort  int                    `json:"client_port"`
+	SlotsPort   int                    `json:"slots_port"`   // of the Redis Cluster; 0: it has none
+	ConsolePort int                    `json:"console_port"` // 0 if it has no console.
+	GossipPort  int                    `json:"gossip_port"`
+	ActorPort   int                    `json:"actor_port"`
+	PeerPort    int                    `json:"stream_port"`
+	Incarnation uint64                 `json:"incarnation"`
+	Heard       int64                  `json:"heard"` // when its last heartbeat was
 	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
 	Stall string `json:"stall,omitempty"`
 	Holding
@@ -214,69 +214,69 @@ type Holding struct {
 	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
 	Restarting bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
-	InSync  []directory.Number `json:"copied_by"`
-	Syncing []directory.Number `json:"filled_at"`
+	InSync  []directory.MemberNumber `json:"copied_by"`
+	Syncing []directory.MemberNumber `json:"filled_at"`
 	// FilledUntil is about when those will have all, 0: that is not known.
 	SyncETA int64 `json:"filled_until"`
 	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
-	StoredAt directory.Number `json:"stored_at"`
+	StoredAt directory.MemberNumber `json:"stored_at"`
 	// StaleAt is the node whose stale replica is promoted if this node's data is given up, or 0 if there is none.
-	StaleAt directory.Number `json:"stale_at"`
+	StaleAt directory.MemberNumber `json:"stale_at"`
 }
 
 // ShardStatus is one shard.
 type ShardStatus struct {
-	Shard     int              `json:"shard"`
-	FirstSlot int              `json:"first_slot"`
-	LastSlot  int              `json:"last_slot"`
-	Primary   directory.Number `json:"owner"` // 0: nobody
-	Epoch     uint64           `json:"epoch"`
-	Up        bool             `json:"up"`        // it is served
-	Keys      int64            `json:"keys"`      // of all databases; Unknown: nobody told
-	LostAt    int64            `json:"lost_at"`   // when it lost its data last
-	LostKeys  int64            `json:"lost_keys"` // about how many keys that were
-	To        directory.Number `json:"to"`        // where it is moving, 0: nowhere
-	Bare      bool             `json:"bare"`      // copies of its owner's data lack it still
+	Shard     int                    `json:"shard"`
+	FirstSlot int                    `json:"first_slot"`
+	LastSlot  int                    `json:"last_slot"`
+	Primary   directory.MemberNumber `json:"owner"` // 0: nobody
+	Epoch     uint64                 `json:"epoch"`
+	Up        bool                   `json:"up"`        // it is served
+	Keys      int64                  `json:"keys"`      // of all databases; Unknown: nobody told
+	LostAt    int64                  `json:"lost_at"`   // when it lost its data last
+	LostKeys  int64                  `json:"lost_keys"` // about how many keys that were
+	To        directory.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
+	Bare      bool                   `json:"bare"`      // copies of its owner's data lack it still
 }
 
 // MoveStatus is the progress of a move. Its totals grow while clients write.
 type MoveStatus struct {
-	ID        uint64           `json:"id"`
-	Shard     int              `json:"shard"`
-	From      directory.Number `json:"from"`
-	To        directory.Number `json:"to"`
-	Why       string           `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
-	Phase     string           `json:"phase"`
-	Started   int64            `json:"started"`
-	Bytes     int64            `json:"bytes"`      // sent
-	KeysSent  int64            `json:"keys_sent"`  // sent
-	KeysLeft  int64            `json:"keys_left"`  // to send; Unknown: nobody told
-	BytesLeft int64            `json:"bytes_left"` // to send; Unknown: nobody told
+	ID        uint64                 `json:"id"`
+	Shard     int                    `json:"shard"`
+	From      directory.MemberNumber `json:"from"`
+	To        directory.MemberNumber `json:"to"`
+	Why       string                 `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
+	Phase     string                 `json:"phase"`
+	Started   int64                  `json:"started"`
+	Bytes     int64                  `json:"bytes"`      // sent
+	KeysSent  int64                  `json:"keys_sent"`  // sent
+	KeysLeft  int64                  `json:"keys_left"`  // to send; Unknown: nobody told
+	BytesLeft int64                  `json:"bytes_left"` // to send; Unknown: nobody told
 }
 
 // PlannedMove is a move that has not begun.
 type PlannedMove struct {
-	Shard int              `json:"shard"`
-	From  directory.Number `json:"from"`
-	To    directory.Number `json:"to"`
-	Why   string           `json:"why"` // as in MoveStatus
+	Shard int                    `json:"shard"`
+	From  directory.MemberNumber `json:"from"`
+	To    directory.MemberNumber `json:"to"`
+	Why   string                 `json:"why"` // as in MoveStatus
 }
 
 // WhyMoved returns the reason of a shard's last move, as MoveStatus has it.
 func WhyMoved(a *directory.Assignment) string {
-	if a.Why == 0 {
+	if a.MoveReason == 0 {
 		return ""
 	}
-	return placement.Reason(a.Why).String()
+	return placement.Reason(a.MoveReason).String()
 }
 
 // Link is one stream between this node and a peer.
 type Link struct {
-	Peer    directory.Number `json:"peer"`
-	Inbound bool             `json:"inbound"` // the peer has opened it
-	Up      bool             `json:"up"`
-	Since   int64            `json:"since"`
-	Heard   int64            `json:"heard"` // when something came last
+	Peer    directory.MemberNumber `json:"peer"`
+	Inbound bool                   `json:"inbound"` // the peer has opened it
+	Up      bool                   `json:"up"`
+	Since   int64                  `json:"since"`
+	Heard   int64                  `json:"heard"` // when something came last
 	// Bytes that wait to be sent, and what is allocated for them.
 	Unsent    int `json:"unsent"`
 	Allocated int `json:"allocated"`
@@ -285,8 +285,8 @@ type Link struct {
 // StatusOf returns as much of a status as the directory tells.
 func StatusOf(d *directory.Topology) *ClusterStatus {
 	st := &ClusterStatus{
-		ID: d.ClusterID, Name: d.Cluster, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
-		Voters: append([]directory.Number{}, d.Voters...),
+		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
+		Voters: append([]directory.MemberNumber{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
 		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
@@ -297,19 +297,19 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 	for i, loss := range d.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
-	owned := map[directory.Number]int{}
+	owned := map[directory.MemberNumber]int{}
 	for i, p := range d.Assignments {
-		first, count := directory.Range(i, d.Shards())
+		first, count := directory.SlotRange(i, d.Shards())
 		primary := d.Member(p.Primary)
 		st.Shards[i] = ShardStatus{
 			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: p.Primary, Epoch: p.Epoch,
 			Up: primary != nil && primary.State != directory.Down, Keys: Unknown,
-			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.To, Bare: p.Bare,
+			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.MoveTarget, Bare: p.UnderReplicated,
 		}
 		owned[p.Primary]++
-		if p.To != 0 {
+		if p.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Primary, To: p.To, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
+				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
 			})
 		}
 	}
@@ -317,9 +317,9 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 		m := &d.Members[i]
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
-			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.SlotsPort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
+			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.ClusterModePort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
 			PeerPort: m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
-			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.Disk != 0, Witness: m.Witness, Restarting: m.Restarting},
+			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness, Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
@@ -327,8 +327,8 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 				st.Nodes[i].StaleAt = by.Number
 			}
 		}
-		bare := func(a directory.Assignment) bool { return a.Primary == m.Number && a.Bare }
-		if by := d.Member(m.StoredAt); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
+		bare := func(a directory.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
+		if by := d.Member(m.DiskReplica); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
 			st.Nodes[i].StoredAt = by.Number
 		}
 	}
@@ -336,9 +336,9 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func replicasOf(d *directory.Topology, m *directory.Member) (has, syncing []directory.Number) {
-	has, syncing = []directory.Number{}, []directory.Number{}
-	for _, c := range d.InSync(m.Number) {
+func replicasOf(d *directory.Topology, m *directory.Member) (has, syncing []directory.MemberNumber) {
+	has, syncing = []directory.MemberNumber{}, []directory.MemberNumber{}
+	for _, c := range d.InSyncReplicas(m.Number) {
 		has = append(has, c.Number)
 	}
 	if m.State == directory.Down || m.Restarting {
@@ -356,7 +356,7 @@ func replicasOf(d *directory.Topology, m *directory.Member) (has, syncing []dire
 // to its lender only.
 func needsFullSync(d *directory.Topology, m, replica *directory.Member) bool {
 	due := func(a directory.Assignment) bool {
-		return a.Primary == m.Number && !a.In(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
+		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
 }
@@ -367,7 +367,7 @@ const Unreachable = "unreachable"
 
 // Judge puts what this node sees into the status: whether it has a quorum, and who does
 // not answer it.
-func (st *ClusterStatus) Judge(quorum bool, silent func(directory.Number) bool) {
+func (st *ClusterStatus) Judge(quorum bool, silent func(directory.MemberNumber) bool) {
 	st.Quorum = quorum
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Number != st.Self && n.State != directory.Down.String() && silent(n.Number) {
@@ -389,7 +389,7 @@ func (st *ClusterStatus) Emptied(n *NodeStatus) bool {
 }
 
 // Node returns the member with this number, nil if there is none.
-func (st *ClusterStatus) Node(n directory.Number) *NodeStatus {
+func (st *ClusterStatus) Node(n directory.MemberNumber) *NodeStatus {
 	for i := range st.Nodes {
 		if st.Nodes[i].Number == n {
 			return &st.Nodes[i]

@@ -13,7 +13,7 @@ import (
 // delegate sends a call whole to the node that has all of its keys, if one does, or with whose keys it begins: see
 // peer.Loop.Call.
 func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
-	if call.Cmd.Flags&command.Internal != 0 || f.topo.Mixed { // a node of an older version may not know what a script calls
+	if call.Cmd.Flags&command.Internal != 0 || f.topo.MixedVersions { // a node of an older version may not know what a script calls
 		return false
 	}
 	// The other node does not know what a script must not do.
@@ -54,7 +54,7 @@ func (f *inflight) resendCall(r *retry) {
 
 // ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
 // these are the keys that it probably reads.
-func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.Number, in uint16) {
+func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.MemberNumber, in uint16) {
 	env := w.srv.Env
 	if in, ok := env.Begins(call); ok {
 		return env.Shards[env.Slots.Shard(in)].RemotePrimary(), in

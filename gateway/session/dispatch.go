@@ -102,7 +102,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 // own takes the ownership of a shard's mailbox and releases the one it had.
 func (r *router) lockShard(h *shard.Handle) bool {
 	r.unlockShard()
-	if !h.Mailbox.TryAcquireSpin() {
+	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
 	r.locked = h

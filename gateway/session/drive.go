@@ -109,7 +109,7 @@ func (f *inflight) chain(call *saga.Call) bool {
 type driver inflight
 
 // Order implements coordinator.Driver.
-func (d *driver) SendRequest(to directory.Number, o *engine.SagaRequest) bool {
+func (d *driver) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
 	return d.s.w.loop.SendSagaRequest(to, o)
 }
 

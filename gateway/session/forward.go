@@ -56,14 +56,14 @@ type retries struct {
 func (r *retries) any() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the node that has its shard, unless a copy here will do.
-func (f *inflight) forward(primary directory.Number, c keyCommand) {
+func (f *inflight) forward(primary directory.MemberNumber, c keyCommand) {
 	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && f.s.readFromReplica(c) {
 		return
 	}
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
 	assigned := &f.topo.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
-	if assigned.Primary == primary && !f.retries.any() && !f.topo.Lacks(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
+	if assigned.Primary == primary && !f.retries.any() && !f.topo.LacksCommand(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
 		return
 	}
 	c.args = words.Clone(c.args)
@@ -237,14 +237,14 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	now, remote := w.clock(), assigned.Primary != f.topo.Self
 	switch {
 	case remote && srv.down(f.topo, assigned.Primary):
-		if f.topo.Survives(assigned.Primary) { // its copy will take over
+		if f.topo.CanFailOver(assigned.Primary) { // its copy will take over
 			return "", false
 		}
-		if m := f.topo.Member(assigned.Primary); m != nil && m.Disk != 0 {
+		if m := f.topo.Member(assigned.Primary); m != nil && m.DiskID != 0 {
 			return errNodeAway, false
 		}
 		return errNodeDown, false
-	case f.topo.Lacks(assigned.Primary, r.cmd.Number):
+	case f.topo.LacksCommand(assigned.Primary, r.cmd.Number):
 		return saga.ErrOlder, false
 	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.Running.BusyWith().Busy(), false
@@ -268,7 +268,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 
 // down tells whether a member of d does not answer. It is true, too, for one that has left the cluster since:
 // its shards have moved.
-func (srv *Server) down(d *directory.Topology, number directory.Number) bool {
+func (srv *Server) down(d *directory.Topology, number directory.MemberNumber) bool {
 	m := d.Member(number)
 	return m == nil || m.State == directory.Down || srv.PeerNet.Suspected(number)
 }

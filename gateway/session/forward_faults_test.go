@@ -55,7 +55,7 @@ func (tr *troupe) move(r *rand.Rand) {
 	to := (from + 1 + r.IntN(2)) % 3
 	tr.change(func(d *directory.Topology) {
 		p := &d.Assignments[index]
-		p.Primary, p.Epoch, p.LostAt = directory.Number(to+1), p.Epoch+1, int64(d.Epoch)
+		p.Primary, p.Epoch, p.LostAt = directory.MemberNumber(to+1), p.Epoch+1, int64(d.Epoch)
 	})
 	tr.follow(from)
 	tr.settle(from, index)
@@ -194,7 +194,7 @@ func TestCopyTakesOver(t *testing.T) {
 			d.Members[1].InSync, d.Members[1].IncarnationID = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 			for i := range d.Assignments {
 				if p := &d.Assignments[i]; p.Primary == 2 {
-					p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true
+					p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
 				}
 			}
 		})
@@ -324,7 +324,7 @@ func TestNothingIsCarriedOutTwice(t *testing.T) {
 			})
 		}
 		for i := range 60 {
-			node, other := tr.nodes[i%3], directory.Number((i+1+i/3%2)%3+1)
+			node, other := tr.nodes[i%3], directory.MemberNumber((i+1+i/3%2)%3+1)
 			node.Server.PeerNet.Suspect(other, true)
 			node.Server.PeerNet.Suspect(other, false)
 			time.Sleep(5 * time.Millisecond)

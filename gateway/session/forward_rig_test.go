@@ -42,11 +42,11 @@ func newTroupe(t testing.TB, n int, portable bool) *troupe {
 func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *troupe {
 	t.Helper()
 	tr := &troupe{t: t, gone: make([]bool, n), dir: &directory.Topology{
-		Slots: directory.Even(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), Cluster: "test",
+		Slots: directory.EvenSlots(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
 		Assignments: make([]directory.Assignment, troupeShards),
 	}}
 	for i := range tr.dir.Assignments {
-		tr.dir.Assignments[i] = directory.Assignment{Primary: directory.Number(i%n + 1), Epoch: 1}
+		tr.dir.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -64,7 +64,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 		t.Cleanup(func() { tr.stop(i) })
 		tr.nodes = append(tr.nodes, g)
 		tr.dir.Members = append(tr.dir.Members, directory.Member{
-			Number: directory.Number(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
@@ -102,7 +102,7 @@ func (tr *troupe) follow(i int) {
 		return
 	}
 	mine := *tr.dir
-	mine.Self = directory.Number(i + 1)
+	mine.Self = directory.MemberNumber(i + 1)
 	tr.nodes[i].Follow(&mine)
 }
 
@@ -123,7 +123,7 @@ func (tr *troupe) settle(i, index int) {
 	<-done
 }
 
-var troupeSlots = directory.Even(troupeShards)
+var troupeSlots = directory.EvenSlots(troupeShards)
 
 // keyAt returns a key of a shard, one of many.
 func keyAt(index, which int) string {

@@ -86,7 +86,7 @@ func mixedPipeline(c *rawClient, seed, n int) {
 // busy keeps a shard from running until the end of f, once a request waits there.
 func (tr *troupe) busy(i, index int, f func(waiting func(n int))) {
 	h := tr.nodes[i].Node.Env.Shards[index]
-	for !h.Mailbox.TryAcquire() {
+	for !h.Mailbox.TryLock() {
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Unlock()

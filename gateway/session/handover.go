@@ -82,7 +82,7 @@ func (h *handovers) due() (due []func()) {
 
 // behind calls f once a shard has done what it was told so far: at once if it is idle.
 func behind(h *shard.Handle, f func()) {
-	if !h.Mailbox.TryAcquire() {
+	if !h.Mailbox.TryLock() {
 		h.Tell(shard.Func(func(*engine.Engine) { f() }))
 		return
 	}

@@ -49,7 +49,7 @@ func newClientOf(t testing.TB, coldKeys int) *client {
 	}
 	t.Cleanup(node.Stop)
 	for _, shard := range node.Env.Shards { // which are busy while they start
-		for !shard.Mailbox.TryAcquire() {
+		for !shard.Mailbox.TryLock() {
 			runtime.Gosched()
 		}
 		shard.Mailbox.Unlock()

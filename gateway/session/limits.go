@@ -172,7 +172,7 @@ type fullNodes struct {
 const fullFor = 5000
 
 // NoteFull notes whether another node has said that it has no room.
-func (srv *Server) ReportFull(node directory.Number, full bool) {
+func (srv *Server) ReportFull(node directory.MemberNumber, full bool) {
 	f, until := &srv.admission.full, int64(0)
 	if full {
 		until = time.Now().UnixMilli() + fullFor
@@ -182,7 +182,7 @@ func (srv *Server) ReportFull(node directory.Number, full bool) {
 }
 
 // HasRoom tells whether another node has not said lately that it is full.
-func (srv *Server) HasMemory(node directory.Number) bool {
+func (srv *Server) HasMemory(node directory.MemberNumber) bool {
 	return srv.admission.full.nodes[node].Load() < time.Now().UnixMilli()
 }
 
@@ -276,7 +276,7 @@ func (s *Session) Postpone() (answer func(write func(*reply.Writer))) {
 // handles before any later command of this client.
 func (srv *Server) EachShard(f func(*engine.Engine)) {
 	for _, h := range srv.Env.Shards {
-		if h.Mailbox.TryAcquire() {
+		if h.Mailbox.TryLock() {
 			h.Mailbox.Invoke(shard.Func(f))
 			h.Mailbox.Unlock()
 		} else {

@@ -98,12 +98,12 @@ type Replication struct {
 
 // Master is what the cluster follows. The catalog has it as JSON.
 type Master struct {
-	ID    string           `json:"id"`   // is another one for each import
-	Node  directory.Number `json:"node"` // that has the link
-	URL   string           `json:"url"`  // with its password; empty: files that a client sends
-	Host  string           `json:"host"`
-	Port  int              `json:"port"`
-	State MasterState      `json:"-"` // as its node has said last
+	ID    string                 `json:"id"`   // is another one for each import
+	Node  directory.MemberNumber `json:"node"` // that has the link
+	URL   string                 `json:"url"`  // with its password; empty: files that a client sends
+	Host  string                 `json:"host"`
+	Port  int                    `json:"port"`
+	State MasterState            `json:"-"` // as its node has said last
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
 }

@@ -48,7 +48,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {
-				p.Primary, p.Epoch, p.Bare = 3, p.Epoch+1, true
+				p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
 			}
 		}
 	})

@@ -29,7 +29,7 @@ func (b *blocking) moved(d *directory.Topology) *stand {
 	for i := range b.stands {
 		at := &b.stands[i]
 		p := &d.Assignments[at.shard]
-		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.Survives(m.Number) {
+		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.CanFailOver(m.Number) {
 			return at
 		}
 	}
@@ -62,7 +62,7 @@ func rerun(waits []*blocking) {
 // before. It is to be called once d is the newest, and costs nothing to speak of
 // unless shards have moved or nodes gone down, and clients are blocked.
 func (srv *Server) Relocated(before, d *directory.Topology) {
-	srv.admission.spare.Store(int32(d.Spare()))
+	srv.admission.spare.Store(int32(d.FaultTolerance()))
 	if srv.Stats.Blocked.Load() > 0 && displaced(before, d) {
 		waitAnew(srv.blocked(), func(b *blocking) *stand { return b.moved(d) })
 	}

@@ -33,7 +33,7 @@ type sized struct {
 
 // nodeTally is what a node has answered, with the epoch of its directory, 0 if it could not tell.
 type nodeTally struct {
-	node  directory.Number
+	node  directory.MemberNumber
 	epoch uint64
 	view  engine.TallyView
 }

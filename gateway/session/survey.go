@@ -59,7 +59,7 @@ func (s *Surveyor) scan(srv *Server) {
 	var mine []*shard.Handle
 	d, of := srv.Env.Topology.Load(), int64(0)
 	for i, h := range srv.Env.Shards {
-		if d.Mine(i) {
+		if d.IsLocal(i) {
 			mine, of = append(mine, h), of+h.Engine.Keys.Load()
 		}
 	}
@@ -83,7 +83,7 @@ func (s *Surveyor) scan(srv *Server) {
 
 // surveyPart counts some keys from a position on, and returns the next position: the same, if the shard is busy.
 func surveyPart(h *shard.Handle, db int, pos uint64, found *surveyed) (next uint64, seen int) {
-	if !h.Mailbox.TryAcquireSpin() {
+	if !h.Mailbox.TryLockSpin() {
 		time.Sleep(surveyRest)
 		return pos, 0
 	}

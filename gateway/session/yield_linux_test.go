@@ -47,7 +47,7 @@ func TestMayYield(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tr.await("the shard", h.Mailbox.TryAcquire)
+		tr.await("the shard", h.Mailbox.TryLock)
 		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ func Announced(c session.Config) directory.Announced {
 	}
 	return directory.Announced{
 		IP: cmp.Or(c.Value("cluster-announce-ip"), c.Value("replica-announce-ip")), Hostname: c.Value("cluster-announce-hostname"),
-		ClientPort: port("replica-announce-port"), SlotsPort: port("cluster-announce-port"),
+		ClientPort: port("replica-announce-port"), ClusterModePort: port("cluster-announce-port"),
 		TLSPort: cmp.Or(port("cluster-announce-tls-port"), port("tls-port")),
 	}
 }

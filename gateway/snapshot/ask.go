@@ -39,7 +39,7 @@ const maxPiece = 1 << 20
 var errQuestion = errors.New("malformed message about a snapshot")
 
 // hear answers a question of another node. It is called on an event loop.
-func (x *Service) hear(_ directory.Number, content []byte, answer func([]byte)) error {
+func (x *Service) hear(_ directory.MemberNumber, content []byte, answer func([]byte)) error {
 	if answer == nil || len(content) != 1+nameLength {
 		return errQuestion
 	}
@@ -74,7 +74,7 @@ type Sources struct {
 	x     *Service
 	name  string
 	topo  *directory.Topology // when they began
-	nodes []directory.Number
+	nodes []directory.MemberNumber
 }
 
 // ask asks all sources at the same time, and returns their answers.
@@ -92,7 +92,7 @@ func (s *Sources) requestAll(ctx context.Context, what request) ([][]byte, error
 	return responses, cmp.Or(context.Cause(ctx), s.moved(), cmp.Or(errs...))
 }
 
-func (s *Sources) requestOne(ctx context.Context, node directory.Number, what request) (response []byte, err error) {
+func (s *Sources) requestOne(ctx context.Context, node directory.MemberNumber, what request) (response []byte, err error) {
 	for ; ; what = askMore {
 		var piece []byte
 		if node == s.topo.Self {

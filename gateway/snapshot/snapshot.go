@@ -82,7 +82,7 @@ func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error
 
 func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	for attempts, stalled := 1, 0; ; attempts++ {
-		layout := x.srv.Env.Topology.Load().Layout()
+		layout := x.srv.Env.Topology.Load().LayoutVersion()
 		snap, sources, err := x.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
 			return snap, sources, err
@@ -92,7 +92,7 @@ func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources
 			return nil, nil, context.Cause(ctx)
 		case <-time.After(retryDelay):
 		}
-		if x.srv.Env.Topology.Load().Layout() == layout {
+		if x.srv.Env.Topology.Load().LayoutVersion() == layout {
 			stalled++
 		}
 		if stalled == maxAttempts || attempts == maxAttemptsWhileMoving {
@@ -106,7 +106,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 	d := x.srv.Env.Topology.Load()
 	s := &Sources{x: x, name: newName(), topo: d, nodes: append(x.srv.Others(), d.Self)}
 	if begin == askSnapshot { // A node without shards only contributes published messages, and only to the feeds.
-		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.Number) bool {
+		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.MemberNumber) bool {
 			owns := func(a directory.Assignment) bool { return a.Primary == n }
 			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
 		})

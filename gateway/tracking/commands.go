@@ -119,7 +119,7 @@ func track(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
-		r.AskNodes(s, slices.DeleteFunc(s.Server.Others(), func(n directory.Number) bool { return n != nodeOf(to) }), r.Args,
+		r.AskNodes(s, slices.DeleteFunc(s.Server.Others(), func(n directory.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
 			func(r *session.LocalCall, a session.Answers) {
 				if silent := s.Server.Silent(a); silent != "" {
 					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + silent + ": its clients are not known"))

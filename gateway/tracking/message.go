@@ -46,14 +46,14 @@ type redirected struct {
 	keys []string // nil: all
 }
 
-func nodeOf(client uint64) directory.Number { return session.NodeOfClient(int64(client)) }
+func nodeOf(client uint64) directory.MemberNumber { return session.NodeOfClient(int64(client)) }
 
 func appendText[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
 // appendChange appends a change with those of its readers that are connected to a node, n in number.
-func appendChange(b []byte, c *engine.Change, wide bool, to directory.Number, n int) []byte {
+func appendChange(b []byte, c *engine.Change, wide bool, to directory.MemberNumber, n int) []byte {
 	kind := recordChange
 	if wide {
 		kind = recordWide

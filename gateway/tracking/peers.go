@@ -14,7 +14,7 @@ const maxUntold = 4 << 20
 
 // node is another node: what it is to be told, and what it has told.
 type node struct {
-	number      directory.Number
+	number      directory.MemberNumber
 	incarnation uint64 // of its process
 
 	mu            sync.Mutex
@@ -40,7 +40,7 @@ func (t *Tracker) Follow(d *directory.Topology) {
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != directory.Down && t.nodes[m.Number] == nil && !d.Lacks(m.Number, TrackingSpec.Number) {
+		if m.Number != d.Self && m.State != directory.Down && t.nodes[m.Number] == nil && !d.LacksCommand(m.Number, TrackingSpec.Number) {
 			t.nodes[m.Number] = &node{number: m.Number, incarnation: m.Incarnation, missed: t.version > 0}
 		}
 	}
@@ -209,7 +209,7 @@ func (m *message) tell(t *Tracker) {
 }
 
 // receive takes what another node tells.
-func (t *Tracker) receive(from directory.Number, content []byte, answer func([]byte)) error {
+func (t *Tracker) receive(from directory.MemberNumber, content []byte, answer func([]byte)) error {
 	var in message
 	if err := in.parse(content); err != nil {
 		return errMalformed

@@ -8,14 +8,14 @@ import (
 // Riders lets what another node is to be told ride with the replies to it. It implements peer.Riders.
 type Riders struct{ Tracker *Tracker }
 
-func (r Riders) node(number directory.Number) *node {
+func (r Riders) node(number directory.MemberNumber) *node {
 	r.Tracker.mu.RLock()
 	defer r.Tracker.mu.RUnlock()
 	return r.Tracker.nodes[number]
 }
 
 // Board implements peer.Riders.
-func (r Riders) Board(to directory.Number) bool {
+func (r Riders) Board(to directory.MemberNumber) bool {
 	if r.Tracker.Keys.Load() == 0 && !r.Tracker.All.Load() {
 		return false
 	}
@@ -24,7 +24,7 @@ func (r Riders) Board(to directory.Number) bool {
 }
 
 // Take implements peer.Riders.
-func (r Riders) Take(to directory.Number) (topic peer.Topic, records []byte) {
+func (r Riders) Take(to directory.MemberNumber) (topic peer.Topic, records []byte) {
 	if n := r.node(to); n != nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -36,7 +36,7 @@ func (r Riders) Take(to directory.Number) (topic peer.Topic, records []byte) {
 }
 
 // Alight implements peer.Riders: what has not ridden goes by itself.
-func (r Riders) Alight(to directory.Number) {
+func (r Riders) Alight(to directory.MemberNumber) {
 	r.Tracker.boarded[to].Add(-1)
 	if n := r.node(to); n != nil {
 		n.mu.Lock()
@@ -49,7 +49,7 @@ func (r Riders) Alight(to directory.Number) {
 }
 
 // Dropped implements peer.Riders.
-func (r Riders) Dropped(to directory.Number) {
+func (r Riders) Dropped(to directory.MemberNumber) {
 	if n := r.node(to); n != nil {
 		n.mu.Lock()
 		n.lost = true
@@ -59,4 +59,4 @@ func (r Riders) Dropped(to directory.Number) {
 }
 
 // Missed implements peer.Riders.
-func (r Riders) Missed(directory.Number) { r.Tracker.forgetHere(false) }
+func (r Riders) Missed(directory.MemberNumber) { r.Tracker.forgetHere(false) }

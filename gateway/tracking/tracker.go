@@ -21,9 +21,9 @@ type Tracker struct {
 	mu      sync.RWMutex
 	clients map[*session.Session]*session.Tracking
 	byID    map[uint64]*session.Session
-	wide    []*session.Session         // those that are told of all keys with a prefix
-	nodes   map[directory.Number]*node // the others
-	version uint64                     // grows with the prefixes of wide
+	wide    []*session.Session               // those that are told of all keys with a prefix
+	nodes   map[directory.MemberNumber]*node // the others
+	version uint64                           // grows with the prefixes of wide
 	waits   []*wait
 
 	batches
@@ -36,7 +36,7 @@ type Tracker struct {
 func New() *Tracker {
 	t := &Tracker{
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
-		nodes: map[directory.Number]*node{},
+		nodes: map[directory.MemberNumber]*node{},
 	}
 	t.Tell, t.flush = t.tell, t.tellClients
 	return t

@@ -56,7 +56,7 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 // own takes the ownership of all shards, until release is called.
 func (n *Node) lockShards() (release func()) {
 	for _, h := range n.Shards {
-		for !h.Mailbox.TryAcquire() {
+		for !h.Mailbox.TryLock() {
 			runtime.Gosched()
 		}
 	}

@@ -175,9 +175,9 @@ func (s *Standby) Settled(n int, epoch uint64) *keyspace.Keyspace {
 func (s *Standby) Has() map[int]uint64 { return s.log.Has() }
 
 // Kept tells which data of a shard Take would return.
-func (s *Standby) Kept(n int) directory.Kept {
+func (s *Standby) Kept(n int) directory.StoredShard {
 	has := s.log.Peek(n)
-	return directory.Kept{Shard: n, Epoch: has.Epoch, Move: has.Move}
+	return directory.StoredShard{Shard: n, Epoch: has.Epoch, MoveID: has.Move}
 }
 
 // Hand returns the copy of a shard, and goes on without it. KS is nil if it is not there.

@@ -64,7 +64,7 @@ type holder struct {
 func Shards(d *directory.Topology, of, holder directory.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PromotedFrom == of && !a.HandedOver() && (holder == 0 || a.In(holder)) {
+		if a.Primary == d.Self && a.PromotedFrom == of && !a.FromSwitchover() && (holder == 0 || a.ReplicatedOn(holder)) {
 			epochs[i] = a.Epoch
 		}
 	}
@@ -107,7 +107,7 @@ func gather(d *directory.Topology, of directory.IncarnationID, c Replica, copies
 	links.EndHolders(d, of)
 	for _, f := range slices.Backward(d.PreviousIncarnations) { // it has died before it shared what it took over itself
 		before := copies(f.IncarnationID)
-		if f.Log != of || f.IncarnationID == of || before == nil {
+		if f.SourceLog != of || f.IncarnationID == of || before == nil {
 			continue
 		}
 		found, rest := missing, lacks(d, before, missing)
@@ -125,7 +125,7 @@ func gather(d *directory.Topology, of directory.IncarnationID, c Replica, copies
 func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
 		before := copies(f.IncarnationID)
-		if f.Log != of || f.IncarnationID == of || f.As != f.IncarnationID || before == nil {
+		if f.SourceLog != of || f.IncarnationID == of || f.ResolvedAs != f.IncarnationID || before == nil {
 			continue
 		}
 		before.With(func(l Log) {
@@ -143,7 +143,7 @@ func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLoo
 func lacks(d *directory.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.With(func(l Log) {
-		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].IsIn(l.Standby().Kept(n)) })
+		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].Matches(l.Standby().Kept(n)) })
 	})
 	return rest
 }
@@ -204,7 +204,7 @@ func inherit(into *standby.Standby, dead Replica, of directory.IncarnationID, ep
 // hasAll tells whether a copy has data of these shards. A holder may not have the directory yet that would tell which it must be.
 func hasAll(l Log, epochs map[int]uint64) bool {
 	for n := range epochs { // the order has no effect
-		if l.Standby().Kept(n) == (directory.Kept{Shard: n}) {
+		if l.Standby().Kept(n) == (directory.StoredShard{Shard: n}) {
 			return false
 		}
 	}
@@ -220,14 +220,16 @@ func extend(l Log, s *Share) {
 
 // Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
 func Needed(d *directory.Topology, of directory.IncarnationID) bool {
-	holds := func(a directory.Assignment) bool { return a.Bare && a.In(d.Me().IncarnationID) }
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Log == of && f.Member == d.Self }) ||
-		slices.ContainsFunc(d.Assignments, holds) && d.Gone(of)
+	holds := func(a directory.Assignment) bool {
+		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)
+	}
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.SourceLog == of && f.Member == d.Self }) ||
+		slices.ContainsFunc(d.Assignments, holds) && d.IncarnationEnded(of)
 }
 
 // Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
 func Recalled(d *directory.Topology, of directory.IncarnationID) bool {
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of && f.As == of }) &&
-		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.HandedOver() })
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of && f.ResolvedAs == of }) &&
+		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.FromSwitchover() })
 }
