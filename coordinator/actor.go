@@ -32,7 +32,7 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 // Join connects the shards to n. Call it after they were opened and before they are used.
 func (n *Coordinators) Join() {
 	for i, h := range n.env.Shards {
-		h.Engine.Join(i, n)
+		h.Engine.SetCoordinators(i, n)
 	}
 }
 

@@ -166,7 +166,7 @@ func (r *rig) single(words ...string) string {
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	in := slot.Of(args[info.KeyPos])
-	r.node.Env.Shards[r.node.Env.Slots.Shard(in)].Tell(&engine.Request{
+	r.node.Env.Shards[r.node.Env.Slots.Shard(in)].Send(&engine.Request{
 		Cmd: info, DB: r.db, Slot: in, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() { close(done) },
 	})
 	<-done
@@ -176,7 +176,7 @@ func (r *rig) single(words ...string) string {
 // on runs f on a shard and waits for it.
 func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 	done := make(chan struct{})
-	r.node.Env.Shards[shardIndex].Tell(shard.Func(func(e *engine.Engine) { f(e); close(done) }))
+	r.node.Env.Shards[shardIndex].Send(shard.Func(func(e *engine.Engine) { f(e); close(done) }))
 	<-done
 }
 
@@ -201,8 +201,8 @@ func (r *rig) settle() {
 func (r *rig) remains() (left string) {
 	for i := range r.node.Env.Shards {
 		r.on(i, func(e *engine.Engine) {
-			if e.Sagas() != 0 || e.AnyLocked() {
-				left += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.Sagas(), e.AnyLocked())
+			if e.SagaCount() != 0 || e.AnyLocked() {
+				left += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.SagaCount(), e.AnyLocked())
 			}
 		})
 	}

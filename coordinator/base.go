@@ -138,8 +138,8 @@ type actors struct {
 
 // Do implements Base.
 func (a *actors) Do(t *engine.Task) {
-	if s := a.env.Shards[t.Shard]; !s.Do(t) {
-		s.Tell(t.Post())
+	if s := a.env.Shards[t.Shard]; !s.TryTask(t) {
+		s.Send(t.CloneForSend())
 		t.Result = engine.Waiting
 	}
 }
@@ -158,7 +158,7 @@ func (a *actors) Prefetch(id engine.SagaID, work []engine.Work) int {
 }
 
 // Run implements Base.
-func (a *actors) Run(at int, f func(*engine.Engine)) { a.env.Shards[at].Tell(shard.Func(f)) }
+func (a *actors) Run(at int, f func(*engine.Engine)) { a.env.Shards[at].Send(shard.Func(f)) }
 
 // Spawn implements Base.
 func (a *actors) Spawn(s Saga) { a.supervise(s) }

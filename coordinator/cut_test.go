@@ -60,7 +60,7 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	replied := r.mset("1")
 	r.until("an order to prepare", func() bool {
 		for _, run = range p.sent() {
-			if len(run.Prepare) > 0 {
+			if len(run.Participants) > 0 {
 				return true
 			}
 			// This node's shard was busy, so the saga needs another round.
@@ -104,7 +104,7 @@ func TestNobodyPreparesAfterARefusalHere(t *testing.T) {
 	for range 20 { // the shard may be busy, and refuse later
 		replied := r.mset("2")
 		r.until("the reply", func() bool {
-			if slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return len(o.Prepare) > 0 }) {
+			if slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return len(o.Participants) > 0 }) {
 				t.Fatal("the other node is asked to prepare")
 			}
 			return len(replied) > 0

@@ -11,7 +11,7 @@ import (
 // onDisk returns a shard's data with a key that stays, and one that has expired since.
 func onDisk(r *rig) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
-	r.on(0, func(e *engine.Engine) { ks = e.KS.Successor(5) })
+	r.on(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
 	ks.Advance(startTime)
 	for name, at := range map[string]int64{"stays": 0, "ends": startTime + 1000} {
 		var k keyspace.Key

@@ -23,7 +23,7 @@ func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, 
 		for runs = nil; len(runs) < 2; {
 			runs = append(runs, p.sent()...)
 		}
-		if len(runs[0].Prepare) > 0 { // else this node's shard was busy, and the saga needs another round
+		if len(runs[0].Participants) > 0 { // else this node's shard was busy, and the saga needs another round
 			return r, p, runs, done
 		}
 	}
@@ -98,7 +98,7 @@ func TestErasWaitUntilKept(t *testing.T) {
 	r.ticking()
 	r.until("the order to keep it, again and again", func() bool {
 		for _, o := range p.sent() {
-			if o.Keep {
+			if o.RetainOutcome {
 				keeps++
 			}
 		}
@@ -107,7 +107,7 @@ func TestErasWaitUntilKept(t *testing.T) {
 	if r.node.Env.Eras.Now() > first+1 {
 		t.Fatal("eras go on")
 	}
-	committed.Kept = true
+	committed.OutcomeRetained = true
 	r.sagas.Take(&committed)
 	r.until("later eras", func() bool { return r.node.Env.Eras.Now() > first+5 })
 }
@@ -127,7 +127,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })
 	p.cutFor(0)
 	p.sent()
-	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, Kept: true})
+	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
 	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.RequestResolve {
 		t.Errorf("it is told %+v", told[0])
 	}

@@ -28,18 +28,18 @@ func (n *Node) Follow(d *directory.Topology) bool {
 		return false
 	}
 	if n.Env.Log != nil {
-		n.Env.Log.Patch(keyspace.PatchFrom)
+		n.Env.Log.EnablePatches(keyspace.PatchFrom)
 	}
 	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
 			primary := elsewhere(assigned.Primary)
-			h.Settle(primary) // at once, so that no more commands are sent to the shard
+			h.SetRemotePrimary(primary) // at once, so that no more commands are sent to the shard
 			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
 			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
-			h.Tell(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
+			h.Send(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
 		}
 	}
 	handed := n.handedOver(before, d)          // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
@@ -55,7 +55,7 @@ func (n *Node) Follow(d *directory.Topology) bool {
 				from = n.promotedState(d, assigned.PromotedFrom)
 			}
 			a := arrival{assigned, first, n.filled, from}
-			h.Tell(shard.Func(func(e *engine.Engine) { n.enter(h, e, a) }))
+			h.Send(shard.Func(func(e *engine.Engine) { n.enter(h, e, a) }))
 		}
 	}
 	n.filled = false
@@ -99,13 +99,13 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 		return
 	}
 	if !e.Closed() && e.Epoch() == a.Epoch {
-		h.Settle(0)
+		h.SetRemotePrimary(0)
 		return
 	}
 	if !e.Closed() {
 		e.Close() // it was here before, and has missed what happened since
 	}
-	kept, from := n.takeKept(h.Index), changelog.Kept
+	kept, from := n.takeKept(h.Index), changelog.Retained
 	if a.promoted != nil {
 		kept.drop() // which is out of date
 		kept, from = a.promoted.Take(h.Index), changelog.Promoted
@@ -142,7 +142,7 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	}
 	countKeys(e)
 	e.Open(a.Epoch)
-	h.Settle(0)
+	h.SetRemotePrimary(0)
 }
 
 // takeKept returns what the node's disk has of a shard, once.
@@ -166,7 +166,7 @@ func countKeys(e *engine.Engine) {
 // leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
 // copy. It sets the owner again, as an enter may have run since Follow did.
 func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.MemberNumber, handed bool) {
-	h.Settle(primary)
+	h.SetRemotePrimary(primary)
 	if kept := n.takeKept(h.Index); kept.Data != nil { // which has moved away before the last process ended
 		defer kept.Past.Came(h.Index)
 		kept.Data.Close()

@@ -79,7 +79,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 	if eras := h.ticks(); eras > 1 {
 		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
 	}
-	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted, Kept: true})
+	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if h.ticks() < 5 {
 		t.Error("eras do not go on")
 	}
@@ -103,7 +103,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 	if len(p.sent()) > 0 {
 		t.Error("it gets an order that makes it forget what 3 will ask for")
 	}
-	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted, Kept: true})
+	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if eras := &h.r.node.Env.Eras; eras.Early(5, eras.Now()) || eras.Early(2, eras.Now()) {
 		t.Error("the debt is not paid")
 	}
@@ -129,7 +129,7 @@ func TestGivenUpWhileCommitting(t *testing.T) {
 	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	vote(r, runs)
 	r.until("the order to keep the outcome", func() bool {
-		return slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return o.Keep })
+		return slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return o.RetainOutcome })
 	})
 }
 

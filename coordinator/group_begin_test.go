@@ -32,7 +32,7 @@ func newStuckLoop(t *testing.T) *stuckLoop {
 func (l *stuckLoop) task(kind engine.TaskKind) {
 	work := engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "held"}}}}
 	l.r.on(l.r.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
-		e.Do(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.r.now, Work: work})
+		e.HandleTask(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.r.now, Work: work})
 	})
 }
 

@@ -74,7 +74,7 @@ func Start(o Options) (*Node, error) {
 	}
 	n := &Node{
 		System: o.System, Table: table, o: o, handlers: engine.Handlers(table, engineCommands),
-		coldKeys: int64(cmp.Or(o.ColdKeys, shard.ColdKeys)),
+		coldKeys: int64(cmp.Or(o.ColdKeys, shard.PrefetchMinKeys)),
 	}
 	if n.System == nil {
 		n.System = system.New(o.Logger)

@@ -16,7 +16,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	if n.filled = data != nil; !n.filled {
 		data = make([]*keyspace.Keyspace, count)
 	}
-	shards, tally := make([]*shard.Handle, count), &engine.Tally{}
+	shards, tally := make([]*shard.Handle, count), &engine.KeyCounter{}
 	for i := range shards {
 		first, slots := directory.SlotRange(i, count)
 		e := engine.New(engine.Options{
@@ -26,15 +26,15 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 			Counters: &n.Env.KeyCounters,
 			Tracking: n.o.Tracking,
 		})
-		tally.Join(i, e)
+		tally.Register(i, e)
 		if ks := data[i]; ks != nil {
 			if !e.Closed() {
 				e.Close()
 			}
-			e.Adopt(ks, changelog.Kept, time.Now().UnixMilli())
+			e.Adopt(ks, changelog.Retained, time.Now().UnixMilli())
 			countKeys(e)
 			e.Open(e.Epoch())
-			e.Settle()
+			e.Flush()
 		}
 		if shards[i], err = shard.Spawn(n.System, i, e); err != nil {
 			return err

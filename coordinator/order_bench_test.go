@@ -41,7 +41,7 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 		o := r.order(rng, name, keys, orderKeys)
 		o.Saga, o.Attempt = r.node.Env.NewID(r.now), 1
 		if name == "SET" {
-			o.Prepare = []directory.IncarnationID{process, process + 1}
+			o.Participants = []directory.IncarnationID{process, process + 1}
 		}
 		list[i] = wire.AppendSagaRequest(nil, &o)
 	}
@@ -61,7 +61,7 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 			b.Fatalf("%+v", a)
 		}
 		r.sagas.HandleRequest(&engine.SagaRequest{
-			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now, Ending: engine.Ending{Quiet: true},
+			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now, EndOptions: engine.EndOptions{NoResponse: true},
 		})
 	}
 	b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
@@ -77,7 +77,7 @@ func processCPU(b *testing.B) time.Duration {
 
 // order returns one that reads or writes random keys.
 func (r *rig) order(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
-	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, Shares: name == "GET"}
+	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
 	work := make([]engine.Work, len(r.node.Env.Shards))
 	for range keys {
 		words := []string{name, fmt.Sprint("key", rng.IntN(space))}

@@ -48,7 +48,7 @@ func NewRecoveredTxns(of directory.IncarnationID, found *replay.State) (*Recover
 	}
 	for _, o := range found.Outcomes {
 		if o.Committed {
-			o.Of = cmp.Or(o.Of, uint64(of))
+			o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(of))
 			p.committed = append(p.committed, o.Saga)
 		}
 	}
@@ -59,9 +59,9 @@ func NewRecoveredTxns(of directory.IncarnationID, found *replay.State) (*Recover
 func (p *RecoveredTxns) prepare(found *replay.Prepared) error {
 	id, position := found.Saga, found.Position
 	if p.of != 0 {
-		id.Of, position = cmp.Or(id.Of, uint64(p.of)), 0
+		id.InheritedFrom, position = cmp.Or(id.InheritedFrom, uint64(p.of)), 0
 	}
-	promise, err := participant.ReadPromise(id, found.About)
+	promise, err := participant.ReadPromise(id, found.Metadata)
 	if err != nil {
 		return err
 	}
@@ -76,9 +76,9 @@ func (p *RecoveredTxns) prepare(found *replay.Prepared) error {
 		}
 	}
 	for i, locks := range promise.Locks { // the order has no effect
-		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: promise.Saga, Attempt: promise.Attempt, Of: promise.Of, Locks: locks, Operations: operations[i]})
+		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: promise.Saga, Attempt: promise.Attempt, InheritedFrom: promise.Of, Locks: locks, Operations: operations[i]})
 	}
-	p.prepared = append(p.prepared, prepared{promise, position, found.About})
+	p.prepared = append(p.prepared, prepared{promise, position, found.Metadata})
 	return nil
 }
 
@@ -135,15 +135,15 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 		all[was.Of] = n.participants.takeOver(was.Of, n)
 	}
 	for _, id := range p.committed {
-		of := directory.IncarnationID(id.Of)
+		of := directory.IncarnationID(id.InheritedFrom)
 		all[of] = n.participants.takeOver(of, n)
 		all[of].Remember(id, n.base.Now()) // at once, for checkpoints
 	}
 	p.await(func() {
 		log, now := n.base.Log(), n.base.Now()
 		for _, was := range p.prepared {
-			if id := (changelog.Saga{ID: uint64(was.Saga), Attempt: was.Attempt, Of: uint64(was.Of)}); was.position != 0 {
-				log.Restore(id, was.position)
+			if id := (changelog.Saga{ID: uint64(was.Saga), Attempt: was.Attempt, InheritedFrom: uint64(was.Of)}); was.position != 0 {
+				log.RestorePrepared(id, was.position)
 			} else {
 				log.Prepare(id, was.about)
 			}
@@ -151,7 +151,7 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 		}
 		if p.of != 0 {
 			for _, id := range p.committed {
-				log.Remind(id)
+				log.RewriteCommit(id)
 			}
 		}
 		for _, of := range slices.Sorted(maps.Keys(all)) {

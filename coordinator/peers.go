@@ -119,7 +119,7 @@ func (n *Coordinators) Fence() {
 
 // Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
 // this node to the saga's coordinator.
-func (n *Coordinators) Answer(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
+func (n *Coordinators) Respond(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
 
 // tell sends the answer of a process's participant to its saga's coordinator.
 func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.IncarnationID) {
@@ -135,7 +135,7 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.Incar
 		}
 		if a.Kind == engine.ResponseKeyOffered {
 			n.base.Run(a.Shard, func(e *engine.Engine) {
-				e.Do(&engine.Task{Kind: how, Saga: a.Saga, Now: n.base.Now()})
+				e.HandleTask(&engine.Task{Kind: how, Saga: a.Saga, Now: n.base.Now()})
 			})
 		}
 		return
@@ -169,7 +169,7 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 		return false
 	}
 	if a, ok := message.(*engine.SagaResponse); ok {
-		a = a.Own()
+		a = a.Clone()
 		if message = a; a.Kind == engine.ResponseKeyOffered {
 			c.offers = append(c.offers, a)
 			return true
@@ -182,7 +182,7 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 // orphan returns the order that ends a participant whose saga has ended.
 func (n *Coordinators) orphan(a *engine.SagaResponse) *engine.SagaRequest {
 	o := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), Ending: engine.Ending{Quiet: true},
+		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), EndOptions: engine.EndOptions{NoResponse: true},
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

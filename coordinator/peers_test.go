@@ -183,12 +183,12 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 func TestAnswersFindTheirCoordinator(t *testing.T) {
 	r, p := newPeerRig(t)
 	mine := r.live(sagaOf(1, 1))
-	r.sagas.Answer(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
+	r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
 	if a := (<-mine).(*engine.SagaResponse); a.Kind != engine.ResponseRan || a.From != 1 {
 		t.Errorf("got %+v", a)
 	}
 	for _, node := range []directory.MemberNumber{2, 3, 4} { // up, down, and unknown
-		r.sagas.Answer(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
+		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
 	if said := p.take(); !slices.Equal(said, []string{"answer 0 of process 1 to node 2"}) {
 		t.Errorf("said %q", said)

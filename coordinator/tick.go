@@ -27,7 +27,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	for _, h := range n.Env.Shards {
 		free, all := done(h)
 		if !free {
-			h.Tell(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
+			h.Send(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
 		}
 		if keys += h.Engine.Keys.Load(); !all {
 			behind = append(behind, h)
@@ -47,7 +47,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 		}
 	}
 	n.Env.Cold.Store(keys >= n.coldKeys)
-	data.Tidy()
+	data.Reclaim()
 }
 
 // busyPause is how long Tick waits when all shards are busy that may have more to do.

@@ -124,7 +124,7 @@ func gated(t *testing.T, nodes []*gateway.Gateway, at *gateway.Gateway, change, 
 	case look == "":
 		looker.send("BLPOP k 0")
 	}
-	r := nodes[0].Log().Read(func(*changelog.Reader, []byte, uint64) {}) // never says that anything is safe
+	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // never says that anything is safe
 	defer r.Close()
 	changer.send(change)
 	for end := time.Now().Add(long); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -154,7 +154,7 @@ func TestUnsafeLogStopsClients(t *testing.T) {
 	for _, portable := range []bool{false, true} {
 		nodes, _ := troupe(t, 1, 1, portable)
 		g, c := nodes[0], dialLine(t, nodes[0])
-		r := g.Log().Read(func(*changelog.Reader, []byte, uint64) {})
+		r := g.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
 		defer r.Close()
 		go func() {
 			value := strings.Repeat("x", 1<<20)
@@ -191,7 +191,7 @@ func TestLogIsTheData(t *testing.T) {
 		records []byte
 	}, len(nodes))
 	for i, g := range nodes {
-		r := g.Log().Read(func(r *changelog.Reader, records []byte, end uint64) {
+		r := g.Log().AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 			logs[i].mu.Lock()
 			defer logs[i].mu.Unlock()
 			logs[i].records = append(logs[i].records, records...)
@@ -206,11 +206,11 @@ func TestLogIsTheData(t *testing.T) {
 	load.Wait()
 	sagasEnd(t, nodes)
 	for i, g := range nodes {
-		g.Log().Pass()
+		g.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
 		for n, h := range g.Node.Env.Shards {
-			_, _, seed := h.Engine.KS.Origin()
-			copies[n] = h.Engine.KS.Successor(seed)
+			_, _, seed := h.Engine.KS.Params()
+			copies[n] = h.Engine.KS.NewReplacement(seed)
 			defer copies[n].Close()
 		}
 		apply := func(p *changelog.Part) error {
@@ -240,7 +240,7 @@ func TestLogIsTheData(t *testing.T) {
 		}
 		for n, h := range g.Node.Env.Shards {
 			done := make(chan string)
-			h.Tell(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
+			h.Send(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
 			if how := <-done; how != "" {
 				t.Errorf("node %d, shard %d: %s", i+1, n, how)
 			}
@@ -252,7 +252,7 @@ func TestLogIsTheData(t *testing.T) {
 func sagas(g *gateway.Gateway) (n int) {
 	for _, h := range g.Node.Env.Shards {
 		has := make(chan int)
-		h.Tell(shard.Func(func(e *engine.Engine) { has <- e.Sagas() }))
+		h.Send(shard.Func(func(e *engine.Engine) { has <- e.SagaCount() }))
 		n += <-has
 	}
 	return n

@@ -115,9 +115,9 @@ func (m *machine) Apply(s *settings.Snapshot) {
 	g.Server.Engine.Store(s.Engine)
 	g.Node.Env.Config.Store(s.Engine)
 	g.Node.Env.Memory.SetLimit(s.Engine.MaxMemory)
-	g.Node.Env.Memory.Watch(nil)
+	g.Node.Env.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &g.Server.Calls.Latency; threshold > 0 {
-		g.Node.Env.Memory.Watch(func(all, longest time.Duration) {
+		g.Node.Env.Memory.SetLatencyHook(func(all, longest time.Duration) {
 			l.Note(session.EvictionCycleEvent, all, threshold)
 			l.Note(session.EvictionDelEvent, longest, threshold)
 		})

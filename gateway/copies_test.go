@@ -166,7 +166,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	for _, h := range owner.Node.Env.Shards {
 		h.Call(func(*engine.Engine) {})
 	}
-	owner.Log().Pass()
+	owner.Log().Flush()
 	time.Sleep(100 * time.Millisecond) // for what must not come
 	has, err := heir.TakeCopy(before.LocalMember().IncarnationID)
 	if err != nil || has == nil {
@@ -192,7 +192,7 @@ func TestCopies(t *testing.T) {
 	d := nodes[0].Node.Env.Topology.Load()
 	for i, g := range nodes {
 		eventually(t, "the log is safe", func() bool {
-			g.Log().Pass()
+			g.Log().Flush()
 			return g.Log().Committed() == g.Log().Last()
 		})
 		has, err := nodes[1-i].TakeCopy(d.Members[i].IncarnationID)

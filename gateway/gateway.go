@@ -402,11 +402,11 @@ func (g *Gateway) beat(at time.Time, n int) {
 	g.sagas.Tick(now)
 	if g.Server.Fenced() {
 		g.sagas.Fence()
-		g.Server.EachShard((*engine.Engine).Expel)
+		g.Server.EachShard((*engine.Engine).RejectWaiters)
 	}
 	g.Server.Copies.Tick()
 	g.Server.Sample(now)
-	g.Node.Env.Memory.Keep(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
+	g.Node.Env.Memory.EnforceLimit(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.replication; p != nil {
 		if !g.Server.Fenced() {

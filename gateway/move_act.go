@@ -111,7 +111,7 @@ func (v *mover) onShard(f func(e *engine.Engine)) {
 		l.Unlock()
 		return
 	}
-	v.handle.Tell(shard.Func(f))
+	v.handle.Send(shard.Func(f))
 }
 
 // proposal is a running request to the catalog.

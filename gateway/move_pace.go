@@ -69,7 +69,7 @@ func (v *mover) mayExport() bool {
 		return true
 	}
 	p.felt += v.commands()
-	behind := v.handle.Engine.Behind.Load() > migrate.SealBelow
+	behind := v.handle.Engine.ExportPendingBytes.Load() > migrate.SealBelow
 	most := 1
 	if p.felt == 0 || behind {
 		most = together

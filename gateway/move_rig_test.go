@@ -227,7 +227,7 @@ func (s *stage) shuffle(pause time.Duration, stop chan struct{}) {
 func (s *stage) standing(index int) (n int) {
 	g := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
-	g.Node.Env.Shards[index].Tell(shard.Func(func(e *engine.Engine) {
+	g.Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
 		n = e.Waiting()
 		close(done)
 	}))

@@ -77,7 +77,7 @@ func (v *mover) step(l events) {
 		if v.g.peers.Suspected(v.begun.MoveTarget) {
 			v.carry(s.Suspected(v.now()))
 		}
-		v.carry(s.Tick(v.now(), int(v.handle.Engine.Behind.Load())))
+		v.carry(s.Tick(v.now(), int(v.handle.Engine.ExportPendingBytes.Load())))
 		v.rest()
 		v.export()
 		v.report()
@@ -209,6 +209,6 @@ func (v *mover) report() {
 	st := s.Status()
 	v.status.Store(&session.MoveStatus{
 		ID: st.Move, Shard: st.Shard, From: v.begun.Primary, To: st.To, Phase: st.Phase, Started: v.since.UnixMilli(),
-		Bytes: st.Bytes, KeysSent: int64(st.Keys), KeysLeft: int64(st.Left), BytesLeft: session.Unknown,
+		Bytes: st.Bytes, KeysSent: int64(st.Keys), KeysLeft: int64(st.Remaining), BytesLeft: session.Unknown,
 	})
 }

@@ -75,12 +75,12 @@ func (p *power) recall() {
 	defer p.s.mu.Unlock()
 	d := p.g.Node.Env.Topology.Load()
 	for i, a := range d.Assignments {
-		if was, ok := p.s.found.Parted[i]; ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == was.Epoch+1 {
+		if was, ok := p.s.found.HandedOff[i]; ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == was.Epoch+1 {
 			p.s.replication.Keep(i, was.Epoch, was.KS)
-			delete(p.s.found.Parted, i)
+			delete(p.s.found.HandedOff, i)
 		}
 	}
-	p.s.found.CloseParted()
+	p.s.found.CloseHandedOff()
 }
 
 func (p *power) policy() persist.Policy { return policies[p.s.settings.Load().Sync] }
@@ -111,10 +111,10 @@ func (p *power) secure(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
 	opened.Add(len(promoted))
 	for _, h := range promoted {
-		h.Tell(shard.Func(func(*engine.Engine) { opened.Done() }))
+		h.Send(shard.Func(func(*engine.Engine) { opened.Done() }))
 	}
 	for opened.Wait(); p.s.ctx.Err() == nil; {
-		err := persist.Secure(p.s.ctx, p.s.store, promoted, p.g.CommandCounter())
+		err := persist.CheckpointPromoted(p.s.ctx, p.s.store, promoted, p.g.CommandCounter())
 		if err == nil {
 			p.securing.Add(-1)
 			return
@@ -196,7 +196,7 @@ func (s *storage) Handed(by directory.IncarnationID, epochs map[int]uint64) erro
 		if old, ok := s.found.Shards[i]; ok {
 			old.KS.Close()
 		}
-		s.log.Bring(i, d.Epoch, d.KS)
+		s.log.LogShardData(i, d.Epoch, d.KS)
 		s.found.Shards[i] = d
 	}
 	return errors.Join(err, s.sync())

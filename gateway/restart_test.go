@@ -252,7 +252,7 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	nodes, _ := together(t, configs)
 	log := nodes[0].Node.Env.Log
 	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These stand for transactions that ended long ago.
-		log.Remind(changelog.Saga{ID: id, Attempt: 1})
+		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}
 	eventually(t, "the record that expires the outcomes", func() bool { return gateway.HasExpiredOutcomes(nodes[0]) })
 	nodes[0].Stop()

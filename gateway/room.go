@@ -50,7 +50,7 @@ func (r *room) tell(g *Gateway, again bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, d := g.Node.Env.Memory, g.Node.Env.Topology.Load()
-	full, shards := m.Over() && !m.Freeing() && !g.canEvict(), g.fullShards()
+	full, shards := m.OverLimit() && !m.Freeing() && !g.canEvict(), g.fullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || again { // The periodic call also expires the reports of failed nodes.
 		g.Server.ReportFullShards(d.Self, shards)
@@ -86,7 +86,7 @@ func (g *Gateway) fullShards() (shards []int) {
 
 // evicts tells whether the node can make room.
 func (g *Gateway) canEvict() bool {
-	return !g.Node.Env.Memory.Barren() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
+	return !g.Node.Env.Memory.NothingToEvict() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
 }
 
 // spare returns how many more bytes of replicas the node accepts. A node with an eviction policy evicts its own keys for

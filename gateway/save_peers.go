@@ -122,7 +122,7 @@ func (k *keeper) changesOfOthers() (sum uint64) {
 func (k *keeper) changes() (n uint64) {
 	for _, h := range k.g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
-			n += h.Engine.Changed.Load()
+			n += h.Engine.ChangeCount.Load()
 		}
 	}
 	return n

@@ -96,7 +96,7 @@ func (s *storage) open(cfg *Config) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", delayVariable, err)
 	}
-	s.end = s.log.Delay(delay)
+	s.end = s.log.AddDelayedReader(delay)
 	return nil
 }
 
@@ -115,7 +115,7 @@ func errLogIgnored(dir string) error {
 // restore reads what the last process has left in the directory, and starts to write there. progress gets texts for
 // people. outcomes is persist.Options.Outcomes.
 func (s *storage) restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
-	if data := filepath.Join(s.dir, dataDir); persist.Foreign(data) {
+	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
 		return fmt.Errorf("%s holds files that are not Troupe's: give the node a directory of its own with --dir", data)
 	}
 	fs, err := disk.OpenOS(filepath.Join(s.dir, dataDir))
@@ -128,7 +128,7 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 	s.lock = fs
 	s.power.begin(s)
 	s.power.options = persist.Options{
-		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, Outlast: s.power.marks.Outlast, Parted: true,
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.power.marks.Outlast, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("reading its data from the disk: %d MB", done>>20)) },
 	}
 	return s.read()
@@ -138,7 +138,7 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 func (s *storage) read() error {
 	o, origins := s.power.options, partner.Origins{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer origins.Close()
-	o.FS, o.Policy, o.Former = s.lock, s.power.policy(), origins.Former
+	o.FS, o.Policy, o.PromotedData = s.lock, s.power.policy(), origins.Former
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
@@ -153,8 +153,8 @@ func (s *storage) read() error {
 		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
 	found.Outcomes = nil // s.past has those that are needed.
-	if s.found.Cut > 0 {
-		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.found.Cut)
+	if s.found.TruncatedBytes > 0 {
+		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.found.TruncatedBytes)
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (s *storage) SetAside() (where string, err error) {
 	if err != nil {
 		return "", err
 	}
-	id, err := s.store.Renew(fs)
+	id, err := s.store.SwitchDirectory(fs)
 	if err != nil {
 		return "", errors.Join(err, fs.Close())
 	}
@@ -239,7 +239,7 @@ func (s *storage) sync() error {
 	if s.store == nil {
 		return nil
 	}
-	s.log.Pass()
+	s.log.Flush()
 	return s.store.Sync()
 }
 
@@ -251,7 +251,7 @@ func (s *storage) bring(data []*keyspace.Keyspace, epochs []uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, ks := range data {
-		s.log.Bring(i, epochs[i], ks)
+		s.log.LogShardData(i, epochs[i], ks)
 		s.found.Shards[i] = replay.Shard{Epoch: epochs[i], KS: ks}
 	}
 	return s.store.Sync()
@@ -274,7 +274,7 @@ var policies = map[string]persist.Policy{"everysec": persist.EverySecond, "alway
 
 // checkpoint makes checkpoints of the shards if the log has become long.
 func (s *storage) checkpoint(shards []*shard.Handle, load func() uint64) {
-	if l := s.settings.Load(); s.store != nil && s.store.Due(l.Growth, l.Least) {
+	if l := s.settings.Load(); s.store != nil && s.store.CheckpointDue(l.Growth, l.Least) {
 		s.rewrite(shards, load)
 	}
 }
@@ -299,7 +299,7 @@ func (s *storage) expireOutcomes() {
 	}
 	s.done.Go(func() {
 		cost := s.log.ExpireOutcomes(s.power.options.Outcomes)
-		s.log.Pass()
+		s.log.Flush()
 		s.nextExpiry.Store(s.log.Last() + max(expireOutcomesAfter, expiryCostFactor*cost))
 	})
 }

@@ -68,7 +68,7 @@ func (w *watchdog) probeAll() {
 			continue
 		}
 		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
-			h.Tell(shard.Func(func(*engine.Engine) { f() }))
+			h.Send(shard.Func(func(*engine.Engine) { f() }))
 			return true
 		})
 	}

@@ -30,15 +30,17 @@ func (h *Handle) RemotePrimary() directory.MemberNumber {
 }
 
 // Settle says which other node has the shard, 0: this one.
-func (h *Handle) Settle(primary directory.MemberNumber) { h.remotePrimary.Store(uint32(primary)) }
+func (h *Handle) SetRemotePrimary(primary directory.MemberNumber) {
+	h.remotePrimary.Store(uint32(primary))
+}
 
 // Do carries out a task of a saga on this goroutine, unless the shard is busy. A panic is the
 // supervisor's matter.
-func (h *Handle) Do(t *engine.Task) (idle bool) {
+func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
-	idle = true // also if this panics
+	ran = true // also if this panics
 	done := false
 	defer func() {
 		if !done {
@@ -46,14 +48,14 @@ func (h *Handle) Do(t *engine.Task) (idle bool) {
 		}
 		h.Mailbox.Unlock()
 	}()
-	h.Engine.Do(t)
-	h.Engine.Settle()
+	h.Engine.HandleTask(t)
+	h.Engine.Flush()
 	done = true
 	return
 }
 
 // Tell posts a message to the shard and returns at once.
-func (h *Handle) Tell(message any) { h.root.Send(h.PID, message) }
+func (h *Handle) Send(message any) { h.root.Send(h.PID, message) }
 
 // Func is a message that runs on the shard: what does not come often enough to
 // have a type of its own.
@@ -64,7 +66,7 @@ type Func func(*engine.Engine)
 func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, error) {
 	h := &Handle{Index: index, Mailbox: mailbox.New(), Engine: e, root: actors.Root}
 	props := actor.PropsFromProducer(
-		func() actor.Actor { return &shell{engine: e} },
+		func() actor.Actor { return &shardActor{engine: e} },
 		actor.WithMailbox(func() actor.Mailbox { return h.Mailbox }),
 		system.AlwaysRestart(),
 	)
@@ -76,10 +78,10 @@ func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, err
 	return h, nil
 }
 
-type shell struct{ engine *engine.Engine }
+type shardActor struct{ engine *engine.Engine }
 
 // Receive implements actor.Actor.
-func (s *shell) Receive(ctx actor.Context) {
+func (s *shardActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *engine.Request:
 		if m.Done == nil {
@@ -88,9 +90,9 @@ func (s *shell) Receive(ctx actor.Context) {
 			s.engine.HandleMessage(m)
 		}
 	case *engine.Task:
-		s.engine.Do(m)
+		s.engine.HandleTask(m)
 	case Func:
 		s.engine.Run(m)
 	}
-	s.engine.Settle()
+	s.engine.Flush()
 }

@@ -18,8 +18,8 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	n.do("SET", "k", "v")
 	for i := range 30 {
 		answered := make(chan struct{})
-		n.shards[0].Tell(shard.Func(func(*engine.Engine) { panic("a defect") }))
-		n.shards[0].Tell(shard.Func(func(*engine.Engine) { close(answered) }))
+		n.shards[0].Send(shard.Func(func(*engine.Engine) { panic("a defect") }))
+		n.shards[0].Send(shard.Func(func(*engine.Engine) { close(answered) }))
 		select {
 		case <-answered:
 		case <-time.After(20 * time.Second):

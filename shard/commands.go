@@ -33,7 +33,7 @@ func Commands() []engine.Command {
 		str.Commands,
 		stream.Commands,
 		zset.Commands,
-		later,
+		nextVersionCommands,
 	)
-	return append(all, engine.ReadSliceOf(all))
+	return append(all, engine.NewReadSliceCommand(all))
 }

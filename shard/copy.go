@@ -13,47 +13,47 @@ import (
 var ErrGone = errors.New("the shard is on another node")
 
 // Copy tells how to copy a shard.
-type Copy struct {
+type SnapshotOptions struct {
 	// Write takes operations for a keyspace.Import. They are valid during the call.
 	Write func(ops []byte) error
 	// Exact is called once, on the shard, when all that Write has got, and rest after it, make an exact copy: with no
 	// change of a saga that has not committed. It must be quick, and not use the node's log.
-	Exact func(e *engine.Engine, rest []byte, at Point)
+	OnConsistent func(e *engine.Engine, rest []byte, at SnapshotPoint)
 	// Load, if not nil, returns how many commands the node has run. While it grows the copy makes pauses.
-	Load func() uint64
+	CommandCount func() uint64
 	// Rest, if not 0, stands for copyRest.
-	Rest int
+	PauseFactor int
 	// Chunk, if not 0, stands for copyChunk and busyChunk, and Sleep, if not nil, for time.Sleep, in the simulator.
-	Chunk int
-	Sleep func(time.Duration)
+	ChunkSize int
+	Sleep     func(time.Duration)
 }
 
 // Point is where in the node's log a copy is exact. The log's readers have got the records up to there, and no others.
-type Point struct {
+type SnapshotPoint struct {
 	Position uint64
 	// Needed is the position of the first record that the copy needs besides those after Position: it is of a saga that
 	// was prepared, and had no outcome.
-	Needed uint64
+	LogNeededFrom uint64
 }
 
 const (
 	// copyChunk is about how many bytes are copied at a time, and busyChunk how many while clients are served. Of small keys that
 	// are not in the processor's cache that takes about 150 µs.
-	copyChunk = 64 << 10
-	busyChunk = 16 << 10
+	idleChunkSize = 64 << 10
+	busyChunkSize = 16 << 10
 	// copyRest is how long the pause is after a chunk while clients are served, as a multiple of the time that the
 	// chunk has taken.
-	copyRest = 3
+	defaultPauseFactor = 3
 	// finishBelow is up to how many bytes of changes are copied together with the end of the walk.
-	finishBelow = 256 << 10
+	finishBelowBytes = 256 << 10
 	// heldPause is after what time a copy goes on that has to wait for sagas.
-	heldPause = time.Millisecond
+	lockedRetryDelay = time.Millisecond
 )
 
 // Copy copies the shard while it serves, and returns when the copy is exact. It returns an error of ctx or Write, or
 // ErrGone.
-func (h *Handle) Copy(ctx context.Context, c Copy) error {
-	p := copying{Copy: c, h: h}
+func (h *Handle) Snapshot(ctx context.Context, c SnapshotOptions) error {
+	p := snapshotRun{SnapshotOptions: c, h: h}
 	if p.Sleep == nil {
 		p.Sleep = time.Sleep
 	}
@@ -79,30 +79,30 @@ func (h *Handle) Copy(ctx context.Context, c Copy) error {
 }
 
 // copying is a copy under way.
-type copying struct {
-	Copy
-	h    *Handle
-	scan *engine.SnapshotScan
-	seen uint64 // Load
-	busy bool   // it has grown during the last chunk
-	done bool
+type snapshotRun struct {
+	SnapshotOptions
+	h         *Handle
+	scan      *engine.SnapshotScan
+	lastCount uint64 // Load
+	busy      bool   // it has grown during the last chunk
+	done      bool
 }
 
 // next copies the next chunk, or what is left.
-func (p *copying) next() error {
-	began, ops, more, gone, chunk := time.Now(), []byte(nil), false, false, copyChunk
+func (p *snapshotRun) next() error {
+	began, ops, more, gone, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
 	if p.busy {
-		chunk = busyChunk
+		chunk = busyChunkSize
 	}
 	p.h.Call(func(e *engine.Engine) {
-		if gone = p.scan.Gone(); gone {
+		if gone = p.scan.Invalidated(); gone {
 			return
 		}
-		if p.scan.Behind() < finishBelow && p.scan.Settled() {
-			p.done = p.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && p.exact(e, ops)
+		if p.scan.PendingBytes() < finishBelowBytes && p.scan.CanFinish() {
+			p.done = p.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && p.tryFinish(e, ops)
 			return
 		}
-		ops, more = p.scan.Next(cmp.Or(p.Chunk, chunk), false)
+		ops, more = p.scan.Next(cmp.Or(p.ChunkSize, chunk), false)
 	})
 	switch {
 	case gone:
@@ -114,28 +114,28 @@ func (p *copying) next() error {
 			return err
 		}
 	case !more:
-		p.Sleep(heldPause)
+		p.Sleep(lockedRetryDelay)
 	}
-	if p.Load != nil {
-		now := p.Load()
-		if p.busy, p.seen = now != p.seen, now; p.busy {
-			p.Sleep(time.Duration(cmp.Or(p.Rest, copyRest)) * time.Since(began))
+	if p.CommandCount != nil {
+		now := p.CommandCount()
+		if p.busy, p.lastCount = now != p.lastCount, now; p.busy {
+			p.Sleep(time.Duration(cmp.Or(p.PauseFactor, defaultPauseFactor)) * time.Since(began))
 		}
 	}
 	return nil
 }
 
 // exact ends the copy, unless a saga has committed on another shard meanwhile, and not on this one.
-func (p *copying) exact(e *engine.Engine, rest []byte) (done bool) {
+func (p *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
-		p.Exact(e, rest, Point{})
+		p.OnConsistent(e, finalOps, SnapshotPoint{})
 		return true
 	}
 	log := e.Changelog().Log()
-	needed := log.Undecided()
-	log.At(func(position uint64) {
-		if done = p.scan.Settled(); done {
-			p.Exact(e, rest, Point{position, needed})
+	needed := log.DecidedUpTo()
+	log.Barrier(func(position uint64) {
+		if done = p.scan.CanFinish(); done {
+			p.OnConsistent(e, finalOps, SnapshotPoint{position, needed})
 		}
 	})
 	return done
@@ -153,7 +153,7 @@ func (h *Handle) Call(f func(*engine.Engine)) {
 		h.Mailbox.Invoke(run)
 		h.Mailbox.Unlock()
 	} else {
-		h.Tell(run)
+		h.Send(run)
 	}
 	<-ended
 }

@@ -38,7 +38,7 @@ func TestCopy(t *testing.T) {
 		})
 	}
 	write(20000)
-	copied := h.Engine.KS.Successor(1)
+	copied := h.Engine.KS.NewReplacement(1)
 	defer copied.Close()
 	copied.Advance(h.Now)
 	in := keyspace.NewImport(copied, shard.Makers())
@@ -49,11 +49,11 @@ func TestCopy(t *testing.T) {
 		}
 		return in.Apply(ops)
 	}
-	err = s.Copy(t.Context(), shard.Copy{Write: apply, Exact: func(_ *engine.Engine, rest []byte, at shard.Point) {
-		if err := in.Apply(rest); err != nil || at.Position != log.Last() || at.Needed != at.Position {
+	err = s.Snapshot(t.Context(), shard.SnapshotOptions{Write: apply, OnConsistent: func(_ *engine.Engine, rest []byte, at shard.SnapshotPoint) {
+		if err := in.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
 			t.Error(err, at)
 		}
-		log.Read(func(_ *changelog.Reader, records []byte, _ uint64) {
+		log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 			if err := changelog.Each(records, func(r *changelog.Record) error {
 				return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
 			}); err != nil {
@@ -65,13 +65,13 @@ func TestCopy(t *testing.T) {
 		t.Fatalf("%v after %d chunks", err, chunks)
 	}
 	write(1000)
-	log.Pass()
+	log.Flush()
 	in.Finish()
 	if d := h.Engine.KS.Differences(copied, math.MaxInt); d != "" {
 		t.Error(d)
 	}
 	failed := errors.New("disk full")
-	if err := s.Copy(t.Context(), shard.Copy{Write: func([]byte) error { return failed }}); err != failed {
+	if err := s.Snapshot(t.Context(), shard.SnapshotOptions{Write: func([]byte) error { return failed }}); err != failed {
 		t.Error(err)
 	}
 }

@@ -64,7 +64,7 @@ func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log 
 		}
 		n.shards = append(n.shards, h)
 	}
-	n.memory.Serve(n.shards)
+	n.memory.SetShards(n.shards)
 	n.memory.SetLimit(limit)
 	return n
 }
@@ -88,7 +88,7 @@ func (n *limited) do(words ...string) string {
 	} else if len(info.Subs()) > 0 {
 		info, key = info.Sub(args[1]), 2
 	}
-	if n.memory.MakeRoom(nil, &n.cfg.Eviction) == shard.NoRoom && info.Flags&command.DenyOOM != 0 {
+	if n.memory.Reclaim(nil, &n.cfg.Eviction) == shard.OutOfMemory && info.Flags&command.DenyOOM != 0 {
 		return "-OOM"
 	}
 	in := slot.Of(args[key])

@@ -17,9 +17,9 @@ import (
 // ARCHITECTURE.md describes what counts.
 type Memory struct {
 	engine.Memory
-	shards []*Handle
-	spare  chan *evictor
-	watch  atomic.Pointer[func(all, longest time.Duration)]
+	shards       []*Handle
+	idleEvictors chan *evictor
+	latencyHook  atomic.Pointer[func(all, longest time.Duration)]
 
 	freeReplicas atomic.Pointer[func() (more bool)]
 }
@@ -30,66 +30,66 @@ func (m *Memory) SetReplicaCollector(f func() (more bool)) { m.freeReplicas.Stor
 
 // Watch makes f be told how long it took each time to evict keys, and how long the one that took longest; nil: nobody
 // wants to know.
-func (m *Memory) Watch(f func(all, longest time.Duration)) {
+func (m *Memory) SetLatencyHook(f func(total, longest time.Duration)) {
 	if f == nil {
-		m.watch.Store(nil)
+		m.latencyHook.Store(nil)
 		return
 	}
-	m.watch.Store(&f)
+	m.latencyHook.Store(&f)
 }
 
 // keptEvictors is how many evictors are kept: one for each event loop that evicts at the same time.
-const keptEvictors = 64
+const maxIdleEvictors = 64
 
 // NewMemory returns the Memory of a node without shards.
-func NewMemory() *Memory { return &Memory{spare: make(chan *evictor, keptEvictors)} }
+func NewMemory() *Memory { return &Memory{idleEvictors: make(chan *evictor, maxIdleEvictors)} }
 
 // Serve sets the node's shards. Nobody may use m meanwhile.
-func (m *Memory) Serve(shards []*Handle) { m.shards = shards }
+func (m *Memory) SetShards(shards []*Handle) { m.shards = shards }
 
 // Room tells whether a node has any.
-type Room uint8
+type MemoryState uint8
 
 const (
 	// Enough: no more is in use than maxmemory allows.
-	Enough Room = iota
+	WithinLimit MemoryState = iota
 	// Scarce: more is in use, and keys are being evicted or deleted values are being freed.
-	Scarce
+	Reclaiming
 	// NoRoom: more is in use, and no key may be evicted.
-	NoRoom
+	OutOfMemory
 )
 
 // MakeRoom evicts keys as long as the node has more in use than it may, and for a bounded time. own is the shard whose
 // mailbox the caller owns, or nil.
-func (m *Memory) MakeRoom(locked *Handle, o *engine.Eviction) Room {
-	if m.Over() && m.Freeing() && m.freeDeleted(locked) {
-		return Scarce
+func (m *Memory) Reclaim(locked *Handle, o *engine.Eviction) MemoryState {
+	if m.OverLimit() && m.Freeing() && m.freeDeleted(locked) {
+		return Reclaiming
 	}
 	switch {
-	case !m.Over():
-		return Enough
-	case o.Policy == keyspace.NoEviction || m.Barren():
-		return NoRoom
+	case !m.OverLimit():
+		return WithinLimit
+	case o.Policy == keyspace.NoEviction || m.NothingToEvict():
+		return OutOfMemory
 	}
 	var v *evictor
 	select {
-	case v = <-m.spare:
+	case v = <-m.idleEvictors:
 	default:
 		v = newEvictor(m)
 	}
 	v.locked = locked
-	v.timed, v.longest = m.watch.Load(), 0
+	v.onLatency, v.longest = m.latencyHook.Load(), 0
 	began := time.Now()
-	room := v.run(began, evictionTime(o.Tenacity))
-	if v.timed != nil {
-		(*v.timed)(time.Since(began), v.longest)
+	result := v.run(began, evictionTimeLimit(o.Tenacity))
+	if v.onLatency != nil {
+		(*v.onLatency)(time.Since(began), v.longest)
 	}
-	v.locked, v.timed = nil, nil
+	v.locked, v.onLatency = nil, nil
 	select {
-	case m.spare <- v:
+	case m.idleEvictors <- v:
 	default:
 	}
-	return room
+	return result
 }
 
 // maxFreeTime is how long one MakeRoom may spend on freeing deleted values.
@@ -99,7 +99,7 @@ const maxFreeTime = 500 * time.Microsecond
 // ran out or a shard was busy. The caller must then neither evict keys nor refuse a write, because the memory is about to
 // become available. own is as in MakeRoom.
 func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
-	for began := time.Now(); m.Over(); {
+	for began := time.Now(); m.OverLimit(); {
 		if time.Since(began) > maxFreeTime {
 			return true
 		}
@@ -108,7 +108,7 @@ func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 			freed = true
 		}
 		if !freed {
-			return busy && m.Over()
+			return busy && m.OverLimit()
 		}
 	}
 	return false
@@ -136,15 +136,15 @@ func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 }
 
 // Keep evicts keys while the node has more in use than it may, for about as long as patience says.
-func (m *Memory) Keep(o *engine.Eviction, timeout time.Duration) {
-	for end := time.Now().Add(timeout); m.MakeRoom(nil, o) == Scarce && time.Now().Before(end); {
+func (m *Memory) EnforceLimit(o *engine.Eviction, timeout time.Duration) {
+	for end := time.Now().Add(timeout); m.Reclaim(nil, o) == Reclaiming && time.Now().Before(end); {
 		runtime.Gosched() // event loops come first
 	}
 }
 
 // evictionTime returns how long one MakeRoom may take, as Redis has it: up to 500 µs for a tenacity of 10, then 15 % more
 // for each, and as long as it takes for 100.
-func evictionTime(tenacity int) time.Duration {
+func evictionTimeLimit(tenacity int) time.Duration {
 	const usual = 10
 	switch {
 	case tenacity <= usual:
@@ -158,101 +158,101 @@ func evictionTime(tenacity int) time.Duration {
 // evictor chooses keys of all shards of a node, and evicts them.
 type evictor struct {
 	*Memory
-	locked  *Handle // see MakeRoom
-	pool    evict.Pool
-	next    func() uint64 // random numbers
-	upTo    []int64       // how many keys can be evicted in a shard and all before it
-	left    int           // how often to draw a shard until they are counted again
-	at      int           // the shard that is being visited
-	victim  *evict.Candidate
-	done    bool // the last visit has freed memory, or found something
-	sampled Func
-	evicted Func
-	timed   *func(all, longest time.Duration) // see Watch
-	longest time.Duration                     // that it took to remove a key
+	locked         *Handle // see MakeRoom
+	pool           evict.Pool
+	random         func() uint64 // random numbers
+	cumulativeKeys []int64       // how many keys can be evicted in a shard and all before it
+	drawsLeft      int           // how often to draw a shard until they are counted again
+	current        int           // the shard that is being visited
+	victim         *evict.Candidate
+	progressed     bool // the last visit has freed memory, or found something
+	sampleFunc     Func
+	evictFunc      Func
+	onLatency      *func(all, longest time.Duration) // see Watch
+	longest        time.Duration                     // that it took to remove a key
 }
 
 func newEvictor(m *Memory) *evictor {
-	v := &evictor{Memory: m, next: rng.New(uint64(time.Now().UnixNano())).Uint64}
-	v.sampled, v.evicted = v.sample, v.evict
+	v := &evictor{Memory: m, random: rng.New(uint64(time.Now().UnixNano())).Uint64}
+	v.sampleFunc, v.evictFunc = v.sample, v.evict
 	return v
 }
 
 const (
 	// evictionsPerLook is after how many keys the evictor looks at the clock.
-	evictionsPerLook = 16
+	evictionsPerClockCheck = 16
 	// maxInVain is how often it tries in vain before it looks at all shards.
-	maxInVain = 64
+	maxFailedAttempts = 64
 	// maxSurveys is how often it does that while it can evict none of the keys that it finds.
-	maxSurveys = 3
+	maxFullPasses = 3
 	// surveyTries is how often it then tries to own a busy shard.
-	surveyTries = 100
-	busyNap     = 50 * time.Microsecond
+	fullPassLockAttempts = 100
+	lockRetryDelay       = 50 * time.Microsecond
 )
 
-func (v *evictor) run(began time.Time, timeout time.Duration) Room {
-	evicted, inVain, surveys := 0, 0, 0
-	for v.Over() {
+func (v *evictor) run(began time.Time, timeout time.Duration) MemoryState {
+	evicted, failures, fullPasses := 0, 0, 0
+	for v.OverLimit() {
 		switch {
-		case v.one():
-			inVain, surveys = 0, 0
-			if evicted++; evicted%evictionsPerLook == 0 && time.Since(began) > timeout {
-				return Scarce
+		case v.evictOne():
+			failures, fullPasses = 0, 0
+			if evicted++; evicted%evictionsPerClockCheck == 0 && time.Since(began) > timeout {
+				return Reclaiming
 			}
-		case inVain < maxInVain:
-			inVain++
-		case !v.survey():
-			return NoRoom
+		case failures < maxFailedAttempts:
+			failures++
+		case !v.sampleAllShards():
+			return OutOfMemory
 		default:
-			if surveys++; surveys == maxSurveys {
-				return Scarce // sagas, or other goroutines, hold what can be evicted
+			if fullPasses++; fullPasses == maxFullPasses {
+				return Reclaiming // sagas, or other goroutines, hold what can be evicted
 			}
 		}
 	}
-	return Enough
+	return WithinLimit
 }
 
 // one samples keys of one shard, and evicts the best of those that are known.
-func (v *evictor) one() bool {
-	if v.visit(v.draw(), v.sampled, 1); v.done {
+func (v *evictor) evictOne() bool {
+	if v.visit(v.pickShard(), v.sampleFunc, 1); v.progressed {
 		return true // it had something to free
 	}
 	for {
-		c, ok := v.pool.Best()
+		c, ok := v.pool.PopBest()
 		if !ok {
 			return false
 		}
 		v.victim = c
-		if v.visit(c.Shard, v.evicted, 1); v.done {
+		if v.visit(c.Shard, v.evictFunc, 1); v.progressed {
 			return true
 		}
 	}
 }
 
 // draw returns a shard, each about as often as it has keys to evict.
-func (v *evictor) draw() int {
-	if v.left == 0 {
-		v.upTo, v.left = v.upTo[:0], len(v.shards)
+func (v *evictor) pickShard() int {
+	if v.drawsLeft == 0 {
+		v.cumulativeKeys, v.drawsLeft = v.cumulativeKeys[:0], len(v.shards)
 		n := int64(0)
 		for _, h := range v.shards {
 			if h.RemotePrimary() == 0 {
 				n += 1 + max(h.Engine.Evictable.Load(), 0) // which is old: it may have got some, and lost more than it had
 			}
-			v.upTo = append(v.upTo, n)
+			v.cumulativeKeys = append(v.cumulativeKeys, n)
 		}
 	}
-	v.left--
-	at := int64(v.next() >> 1 % uint64(max(v.upTo[len(v.upTo)-1], 1)))
-	return min(sort.Search(len(v.upTo), func(i int) bool { return v.upTo[i] > at }), len(v.shards)-1)
+	v.drawsLeft--
+	at := int64(v.random() >> 1 % uint64(max(v.cumulativeKeys[len(v.cumulativeKeys)-1], 1)))
+	return min(sort.Search(len(v.cumulativeKeys), func(i int) bool { return v.cumulativeKeys[i] > at }), len(v.shards)-1)
 }
 
 // visit runs f on a shard, unless that is not on this node, or busy each time that it tries.
-func (v *evictor) visit(at int, f Func, tries int) (there bool) {
-	v.at, v.done = at, false
+func (v *evictor) visit(at int, f Func, tries int) (visited bool) {
+	v.current, v.progressed = at, false
 	h := v.shards[at]
 	switch {
 	case h == v.locked:
-	case h.RemotePrimary() != 0 || !acquire(h, tries):
+	case h.RemotePrimary() != 0 || !tryLock(h, tries):
 		return false
 	default:
 		defer h.Mailbox.Unlock()
@@ -262,8 +262,8 @@ func (v *evictor) visit(at int, f Func, tries int) (there bool) {
 }
 
 // acquire takes the ownership of a shard's mailbox. Between two tries it sleeps, as the owner may wait for a processor.
-func acquire(h *Handle, tries int) bool {
-	for ; !h.Mailbox.TryLock(); time.Sleep(busyNap) {
+func tryLock(h *Handle, tries int) bool {
+	for ; !h.Mailbox.TryLock(); time.Sleep(lockRetryDelay) {
 		if tries--; tries == 0 {
 			return false
 		}
@@ -272,30 +272,30 @@ func acquire(h *Handle, tries int) bool {
 }
 
 func (v *evictor) sample(e *engine.Engine) {
-	if v.done = e.FreeDeleted(); !v.done {
-		e.SampleForEviction(v.at, &v.pool, v.next)
+	if v.progressed = e.FreeDeleted(); !v.progressed {
+		e.SampleForEviction(v.current, &v.pool, v.random)
 	}
 }
 
 func (v *evictor) evict(e *engine.Engine) {
-	if v.timed == nil {
-		v.done = e.Evict(v.victim)
+	if v.onLatency == nil {
+		v.progressed = e.Evict(v.victim)
 		return
 	}
 	began := time.Now()
-	v.done = e.Evict(v.victim)
+	v.progressed = e.Evict(v.victim)
 	v.longest = max(v.longest, time.Since(began))
 }
 
 // survey looks at all shards, and tells whether there is anything to evict.
-func (v *evictor) survey() bool {
-	v.Survey()
+func (v *evictor) sampleAllShards() bool {
+	v.SetNothingToEvict()
 	for i, h := range v.shards {
-		if !v.visit(i, func(e *engine.Engine) { v.done = e.SampleForEviction(i, &v.pool, v.next) }, surveyTries) {
-			v.done = h.RemotePrimary() == 0 && h.Engine.Evictable.Load() > 0
+		if !v.visit(i, func(e *engine.Engine) { v.progressed = e.SampleForEviction(i, &v.pool, v.random) }, fullPassLockAttempts) {
+			v.progressed = h.RemotePrimary() == 0 && h.Engine.Evictable.Load() > 0
 		}
-		if v.done {
-			v.Found()
+		if v.progressed {
+			v.SetEvictable()
 			return true
 		}
 	}

@@ -57,7 +57,7 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 				t.Errorf("%s: an object on Go's heap", c.line)
 			}
 			ks.Flush(0)
-			for ks.Garbage() {
+			for ks.HasGarbage() {
 				ks.Collect(1000)
 			}
 			if ks.Arena.Used() != 0 || ks.Arena.Resident() != 0 {
@@ -108,7 +108,7 @@ func TestNothingStaysOfCollections(t *testing.T) {
 			}
 		}
 		ks.Flush(0)
-		for ks.Garbage() {
+		for ks.HasGarbage() {
 			ks.Collect(1000)
 		}
 		if ks.Arena.Used() != 0 || ks.Arena.Resident() != 0 {

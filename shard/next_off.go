@@ -5,4 +5,4 @@ package shard
 import "github.com/troupedb/troupe/shard/engine"
 
 // later are the commands of a later version, see next_on.go.
-var later []engine.Command
+var nextVersionCommands []engine.Command

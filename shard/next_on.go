@@ -11,7 +11,7 @@ import (
 // A build with the tag "next" stands for a later version, in tests of clusters that are
 // being upgraded: it has a command more for each way that commands go, here and in
 // gateway/conn. Their numbers are the last ones, which no real command gets.
-var later = []engine.Command{
+var nextVersionCommands = []engine.Command{
 	{Spec: &nextSetSpec, Run: nextSet},
 	{Spec: &nextStepSpec, Run: func(c *engine.Ctx) { c.Out.Int(1) }},
 }

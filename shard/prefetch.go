@@ -14,7 +14,7 @@ const MaxPrefetch = keyspace.MaxPrefetch
 
 // ColdKeys is how many keys a node must have for prefetching to be worth its cost. With
 // fewer keys, most of them are in the processor's caches anyway.
-const ColdKeys = 16 << 10
+const PrefetchMinKeys = 16 << 10
 
 // Prefetcher is keyspace.Prefetcher for keys on several shards of this node, of which the
 // caller owns none. It is reused, and not safe for concurrent use.
@@ -45,8 +45,8 @@ func (a *Prefetcher) Add(h *Handle, db int, in uint16, name []byte) {
 // caller owns no shard. Fetch leaves out keys of shards that are busy.
 func (a *Prefetcher) Fetch() {
 	if len(a.list) > 1 || len(a.shards) > 1 {
-		a.acquire()
-		a.follow()
+		a.lockShards()
+		a.prefetchLookups()
 		for _, h := range a.shards {
 			h.Mailbox.Unlock()
 		}
@@ -56,7 +56,7 @@ func (a *Prefetcher) Fetch() {
 }
 
 // acquire takes the ownership of the shards, and forgets those that are busy.
-func (a *Prefetcher) acquire() {
+func (a *Prefetcher) lockShards() {
 	for _, h := range a.shards {
 		data.PrefetchLine(h.Mailbox)
 		h.Engine.PrefetchFields()
@@ -68,22 +68,22 @@ func (a *Prefetcher) acquire() {
 }
 
 // follow goes one pointer further at a time, for all keys and shards, so that the waits for memory overlap.
-func (a *Prefetcher) follow() {
+func (a *Prefetcher) prefetchLookups() {
 	for _, h := range a.shards {
 		h.Engine.KS.PrefetchFields()
 	}
-	a.tasks(1)
+	a.prefetchTasks(1)
 	for i := range a.list {
 		c := &a.list[i]
 		ks := c.h.Engine.KS
 		ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
 		c.key.PrefetchTable(ks)
 	}
-	a.tasks(2)
+	a.prefetchTasks(2)
 	for i := range a.list {
 		a.list[i].h.Engine.KS.PrefetchGroup(&a.list[i].key)
 	}
-	a.tasks(3)
+	a.prefetchTasks(3)
 	for i := range a.list {
 		a.list[i].key.PrefetchPage(a.list[i].h.Engine.KS)
 	}
@@ -92,7 +92,7 @@ func (a *Prefetcher) follow() {
 	}
 }
 
-func (a *Prefetcher) tasks(depth int) {
+func (a *Prefetcher) prefetchTasks(depth int) {
 	if a.saga != 0 {
 		for _, h := range a.shards {
 			h.Engine.PrefetchTask(a.saga, depth)
@@ -109,7 +109,7 @@ func (a *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engi
 		data.PrefetchLine(h)
 		a.shards = append(a.shards, h)
 		for i := range w.Steps {
-			if s := &w.Steps[i]; s.Key > 0 && s.Each == nil && len(w.Steps) <= engine.FewSteps {
+			if s := &w.Steps[i]; s.Key > 0 && s.Each == nil && len(w.Steps) <= engine.SmallTaskSteps {
 				a.Add(h, s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
 			}
 		}

@@ -12,18 +12,18 @@ var errBusy = errors.New("a script or a transaction does not end")
 
 // Seal holds back all commands of the shards, and returns when no saga can change them either. If that takes longer than most, or
 // ctx ends, it returns an error; the caller calls Unseal in any case.
-func Seal(ctx context.Context, most time.Duration, shards []*Handle) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, most, errBusy)
+func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errBusy)
 	defer cancel()
 	for _, h := range shards {
-		h.Tell(Func(engine.ForNode.Seal))
+		h.Send(Func(engine.SealForHandoff.Seal))
 	}
 	for _, h := range shards {
 		for sealed := false; !sealed; {
-			answer := make(chan bool, 1)
-			h.Tell(Func(func(e *engine.Engine) { answer <- e.Sealed() }))
+			result := make(chan bool, 1)
+			h.Send(Func(func(e *engine.Engine) { result <- e.Sealed() }))
 			select {
-			case sealed = <-answer:
+			case sealed = <-result:
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
@@ -38,6 +38,6 @@ func Seal(ctx context.Context, most time.Duration, shards []*Handle) error {
 // Unseal lets the commands go on that Seal has held back.
 func Unseal(shards []*Handle) {
 	for _, h := range shards {
-		h.Tell(Func(engine.ForNode.Unseal))
+		h.Send(Func(engine.SealForHandoff.Unseal))
 	}
 }

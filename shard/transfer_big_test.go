@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-func (m *mover) left() int { return m.source.Engine.ExportProgress().Left }
+func (m *mover) left() int { return m.source.Engine.ExportProgress().Remaining }
 
 // bounded moves a chunk and checks its size.
 func (m *mover) bounded(size int) bool {
@@ -192,7 +192,7 @@ func TestLongElementInterrupted(t *testing.T) {
 			m.sagas++
 			m.live = append(m.live, saga)
 			info, args, at := m.resolve([]string{"PERSIST", key})
-			m.source.Engine.Do(&engine.Task{Saga: saga.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now,
+			m.source.Engine.HandleTask(&engine.Task{Saga: saga.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now,
 				Work: engine.Work{Steps: []engine.SagaStep{{Cmd: info, Key: at, Args: args}}}})
 			for m.chunk(1000) {
 			}

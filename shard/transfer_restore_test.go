@@ -25,11 +25,11 @@ func (m *mover) heirOf() *heir {
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now
-	h.Engine.Join(0, m)
+	h.Engine.SetCoordinators(0, m)
 	was := keyspace.NewRecorder(m.source.Engine.KS)
 	defer was.Close()
 	in := keyspace.NewImport(h.Engine.KS, shard.Makers())
-	if err := in.Apply(was.Cut()); err != nil {
+	if err := in.Apply(was.Drain()); err != nil {
 		m.t.Fatal(err)
 	}
 	in.Finish()
@@ -49,11 +49,11 @@ func (m *mover) prepare(id engine.SagaID, only func() []string) (p engine.Prepar
 	}
 	changes := keyspace.NewRecorder(m.source.Engine.KS)
 	defer changes.Close()
-	changes.Cut()
-	if m.source.Engine.Do(t); t.Result != engine.Ran {
+	changes.Drain()
+	if m.source.Engine.HandleTask(t); t.Result != engine.Ran {
 		m.t.Fatalf("saga %d has not run: %d", id, t.Result)
 	}
-	p = engine.Prepared{Saga: id, Attempt: 1, Operations: append([]byte(nil), changes.Cut()...)}
+	p = engine.Prepared{Saga: id, Attempt: 1, Operations: append([]byte(nil), changes.Drain()...)}
 	t.EachLock(func(key locks.Key) { p.Locks = append(p.Locks, key) })
 	return p
 }
@@ -108,9 +108,9 @@ func (h *heir) comesBack(m *mover, id engine.SagaID) {
 	m.source.Now += int64(m.rand.Intn(2000))
 	how := engine.TaskKind(1 + m.rand.Intn(2))
 	for _, e := range []*engine.Engine{m.source.Engine, h.Engine} {
-		e.Do(&engine.Task{Kind: how, Saga: id, Attempt: 1, Now: m.source.Now})
+		e.HandleTask(&engine.Task{Kind: how, Saga: id, Attempt: 1, Now: m.source.Now})
 		e.Tick(m.source.Now)
-		if e.Sagas() > 0 || e.AnyLocked() {
+		if e.SagaCount() > 0 || e.AnyLocked() {
 			m.t.Error("the saga has not ended")
 		}
 	}

@@ -16,8 +16,8 @@ import (
 func (m *mover) copied() *keyspace.Keyspace {
 	m.t.Helper()
 	ks := m.source.Engine.KS
-	_, _, seed := ks.Origin()
-	copied := ks.Successor(seed)
+	_, _, seed := ks.Params()
+	copied := ks.NewReplacement(seed)
 	copied.Advance(ks.Now())
 	in := keyspace.NewImport(copied, shard.Makers())
 	var ops []byte
@@ -52,7 +52,7 @@ func (m *mover) drain() {
 		for m.chunk(64 << 10) {
 		}
 		p := m.source.Engine.ExportProgress()
-		if p.Left == 0 && p.Behind == 0 {
+		if p.Remaining == 0 && p.PendingBytes == 0 {
 			return
 		}
 		if len(m.live) == 0 {
@@ -112,7 +112,7 @@ func TestLogGoesOnFromACopy(t *testing.T) {
 		running += len(m.live)
 		copied := m.copied()
 		in := keyspace.NewImport(copied, shard.Makers())
-		log.Read(func(_ *changelog.Reader, records []byte, _ uint64) {
+		log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 			err := changelog.Each(records, func(r *changelog.Record) error {
 				return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
 			})
@@ -126,7 +126,7 @@ func TestLogGoesOnFromACopy(t *testing.T) {
 		for len(m.live) > 0 {
 			m.endSaga(0)
 		}
-		log.Pass()
+		log.Flush()
 		in.Finish()
 		if d := m.source.Engine.KS.Differences(copied, math.MaxInt); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
@@ -150,7 +150,7 @@ func TestWalkUnderSagas(t *testing.T) {
 			task.Steps = append(task.Steps, engine.SagaStep{Cmd: info, Key: at, Args: args})
 		}
 		m.live = append(m.live, &liveSaga{id: task.Saga})
-		m.source.Engine.Do(task)
+		m.source.Engine.HandleTask(task)
 	}
 	begin()
 	m.begin()

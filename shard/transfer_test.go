@@ -47,13 +47,13 @@ func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *move
 	m.shadow = shadow.New(shard.Makers(), func(how string) { t.Error(how) })
 	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
-	m.source.Engine.Join(0, m)
+	m.source.Engine.SetCoordinators(0, m)
 	m.target = enginetest.New(t, shard.Commands())
 	m.target.Engine = engine.New(engine.Options{
 		Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(m.target.Table, shard.Commands()),
 		Effects: quiet{}, Config: m.target.Config,
 	})
-	m.target.Engine.Join(0, m)
+	m.target.Engine.SetCoordinators(0, m)
 	m.target.Engine.Close()
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.Notify = 0
@@ -75,7 +75,7 @@ type quiet struct{}
 func (quiet) Notify(int, engine.Class, string, []byte) {}
 
 // Answer implements engine.Coordinators.
-func (m *mover) Answer(*engine.SagaResponse) {}
+func (m *mover) Respond(*engine.SagaResponse) {}
 
 func (m *mover) begin() {
 	m.move = 7
@@ -374,9 +374,9 @@ func (m *mover) inline() {
 	if m.rand.Intn(2) == 0 {
 		m.source.Engine.KS.Rollback(&j)
 	} else {
-		m.source.Engine.KS.Forget(&j)
+		m.source.Engine.KS.Commit(&j)
 	}
-	m.source.Engine.Settle()
+	m.source.Engine.Flush()
 }
 
 func (m *mover) beginSaga() {
@@ -395,7 +395,7 @@ func (m *mover) beginSaga() {
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
 	m.live = append(m.live, s)
-	if m.source.Engine.Do(t); t.Result == engine.Ran {
+	if m.source.Engine.HandleTask(t); t.Result == engine.Ran {
 		s.ran = true
 	}
 }
@@ -411,7 +411,7 @@ func (m *mover) endSaga(i int) {
 }
 
 func (m *mover) end(s *liveSaga, how engine.TaskKind) {
-	m.source.Engine.Do(&engine.Task{Kind: how, Saga: s.id, Attempt: 1, Now: m.source.Now})
+	m.source.Engine.HandleTask(&engine.Task{Kind: how, Saga: s.id, Attempt: 1, Now: m.source.Now})
 }
 
 // dump describes all of a shard: values, encodings and expiries.

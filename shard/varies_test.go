@@ -14,7 +14,7 @@ func TestVaryingCommandsSaySo(t *testing.T) {
 	remaining := []string{"ttl", "pttl"} // which a copy has too
 	for _, c := range shard.Commands() {
 		for _, row := range slices.Concat(c.Spec.Subs, []*command.Spec{c.Spec}) {
-			if slices.Contains(row.Tips, "nondeterministic_output") && row.Flags&command.Varies == 0 && !slices.Contains(remaining, row.Name) {
+			if slices.Contains(row.Tips, "nondeterministic_output") && row.Flags&command.Nondeterministic == 0 && !slices.Contains(remaining, row.Name) {
 				t.Errorf("%s: its output is not deterministic, so its row needs the flag Varies", row.Name)
 			}
 		}
@@ -41,7 +41,7 @@ func TestNamesTime(t *testing.T) {
 		for _, w := range c.words {
 			words = append(words, []byte(w))
 		}
-		if got := command.NamesTime(rows[c.words[0]].Args, words); got != c.want {
+		if got := command.HasAbsoluteTime(rows[c.words[0]].Args, words); got != c.want {
 			t.Errorf("%v: %v", c.words, got)
 		}
 	}

@@ -44,7 +44,7 @@ func (a *arbiter) bootstrap() {
 		n.p.follow(a.copyFor(n.number))
 		n.p.lease.Acked(n.p.beat(), a.topo.Epoch)
 		if a.w.o.Replicated || a.w.o.Whole {
-			n.p.log.Pass() // else its partner, or its disk, would not know of its shards
+			n.p.log.Flush() // else its partner, or its disk, would not know of its shards
 			n.p.drive.bootstrap()
 		}
 	}

@@ -54,7 +54,7 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 		ks.Scan(db, 0, 1<<40, func(r data.Ref) { slots = append(slots, int(slot.Of(ks.Arena.Key(r)))) })
 	}
 	slices.Sort(slots)
-	first, count, _ := ks.Origin()
+	first, count, _ := ks.Params()
 	for _, n := range slices.Compact(slots) {
 		if n >= first && n < first+count {
 			sum += ks.Digest(n)
@@ -78,7 +78,7 @@ func (d *drive) audit() {
 	p, always := d.p, d.faults.Policy == persist.Always
 	switch how := p.w.rng.IntN(3); {
 	case how == 0:
-		d.examine(p.node.disk.Copy(), p.written, "as it is")
+		d.examine(p.node.disk.AfterProcessExit(), p.written, "as it is")
 	case how == 1 && always:
 		d.examine(d.outage(), p.written, "without power")
 	case how == 1:
@@ -107,7 +107,7 @@ func (d *drive) examine(image *disk.Memory, least uint64, how string) (end uint6
 func (d *drive) compare(found *persist.Restored, end, least uint64, how string) {
 	p, w := d.p, d.p.w
 	defer found.Close()
-	if found.Cut > 0 {
+	if found.TruncatedBytes > 0 {
 		w.Stats.Torn++
 	}
 	if end < least {
@@ -126,11 +126,11 @@ func (d *drive) compare(found *persist.Restored, end, least uint64, how string) 
 
 // outage returns what a loss of power leaves of the disk.
 func (d *drive) outage() *disk.Memory {
-	left := d.p.node.disk.Crash(d.p.w.rng.Uint64())
+	left := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
 	for _, h := range d.files.holes {
 		if b, err := left.ReadFile(h.name); err == nil {
 			clear(b[min(h.from, len(b)):min(h.to, len(b))])
-			left.Write(h.name, b)
+			left.SetFile(h.name, b)
 		}
 	}
 	return left
@@ -139,7 +139,7 @@ func (d *drive) outage() *disk.Memory {
 // flip reads the disk with a flipped bit in a segment or a checkpoint. The store must report that, or find the right data. It may take
 // the bit for a torn end only in frames of which no later one says that they were durable.
 func (d *drive) flip(least uint64) {
-	w, image := d.p.w, d.p.node.disk.Copy()
+	w, image := d.p.w, d.p.node.disk.AfterProcessExit()
 	names, _ := image.List()
 	names = slices.DeleteFunc(names, func(name string) bool { return !isSegment(name) && !isCheckpoint(name) })
 	name := names[w.rng.IntN(len(names))]
@@ -149,7 +149,7 @@ func (d *drive) flip(least uint64) {
 	}
 	at := w.rng.IntN(len(b))
 	b[at] ^= 1 << w.rng.IntN(8)
-	image.Write(name, b)
+	image.SetFile(name, b)
 	switch found, end, err := load(image); {
 	case errors.Is(err, persist.ErrCorrupt), errors.Is(err, persist.ErrNewer):
 		w.Stats.Flips++
@@ -164,7 +164,7 @@ func (d *drive) flip(least uint64) {
 
 // left tells whether the flipped bit has cut off the record which says that a shard has left. The store removes a shard's checkpoint after that record.
 func (d *drive) left(found *persist.Restored, end uint64) bool {
-	return found.Cut > 0 && slices.ContainsFunc(d.p.node.truth, func(was digest) bool {
+	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.truth, func(was digest) bool {
 		_, has := found.Shards[was.shard]
 		return was.position == end && !has && d.p.shard(was.shard).engine.Closed()
 	})

@@ -23,7 +23,7 @@ func (b base) Do(t *engine.Task) {
 	}
 	s := b.p.shard(t.Shard)
 	if !s.idle() {
-		own := t.Post()
+		own := t.CloneForSend()
 		t.Result = engine.Waiting
 		s.take(func() { s.carryOut(own) })
 		return
@@ -209,7 +209,7 @@ func spoil(o *engine.SagaRequest) {
 		clear(w.Locks)
 	}
 	clear(o.Work)
-	clear(o.Prepare)
+	clear(o.Participants)
 }
 
 // Answer implements coordinator.Peers.

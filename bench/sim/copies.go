@@ -40,7 +40,7 @@ type lateCommit struct {
 // seal ends the writing of a process's log.
 func (p *process) supersede() {
 	if p.image == nil {
-		p.image = p.node.disk.Copy()
+		p.image = p.node.disk.AfterProcessExit()
 	}
 	p.deposed = true
 }
@@ -99,7 +99,7 @@ func (a *arbiter) failOver(m *directory.Member) {
 // read returns what another process's log has come to.
 func (p *process) readLog(image *disk.Memory) *replay.State {
 	store, found, err := persist.Open(persist.Options{
-		FS: image.Copy(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+		FS: image.AfterProcessExit(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
 	})
 	if err != nil {
 		p.w.fail("node %d cannot read the log of another: %v", p.number, err)
@@ -116,8 +116,8 @@ func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspac
 		s.p.drive.secure(s.index)
 		return
 	}
-	s.p.log.Bring(s.index, assigned.Epoch, data)
-	s.engine.Adopt(data, changelog.Kept, s.p.clock())
+	s.p.log.LogShardData(s.index, assigned.Epoch, data)
+	s.engine.Adopt(data, changelog.Retained, s.p.clock())
 }
 
 // remains returns what this process has of another one that it has taken over.

@@ -44,7 +44,7 @@ func (s *storage) open(p *process) {
 		return
 	}
 	log := changelog.New()
-	log.Patch(1) // also of the smallest collections, as here all are
+	log.EnablePatches(1) // also of the smallest collections, as here all are
 	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
 	s.drive = newDrive(p, &o)
 	store, found, err := persist.Open(o)
@@ -59,7 +59,7 @@ func (s *storage) open(p *process) {
 		s.recoveryPoints = p.newRecoveryNode()
 	}
 	s.drive.start()
-	s.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
+	s.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 		if r.Commit(end); !p.w.o.Whole {
 			s.written = end
 		}
@@ -91,7 +91,7 @@ func (s *storage) close() {
 	if s.drive != nil {
 		s.drive.stop()
 	} else {
-		n.disk = n.disk.Copy() // without what the store still writes
+		n.disk = n.disk.AfterProcessExit() // without what the store still writes
 	}
 	if s.p.image == nil {
 		s.p.image = n.disk
@@ -140,7 +140,7 @@ func (s *storage) settle() {
 		if s.writes = false; p.deposed && !p.w.o.Whole || p.node.replaced && !p.w.o.Replicated {
 			return
 		}
-		s.log.Pass()
+		s.log.Flush()
 		s.release()
 	})
 }
@@ -205,7 +205,7 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 		kept.KS.Close()
 		return false
 	}
-	s.engine.Adopt(kept.KS, changelog.Kept, p.clock())
+	s.engine.Adopt(kept.KS, changelog.Retained, p.clock())
 	s.restore(p.recoveredTxns)
 	return true
 }

@@ -69,10 +69,10 @@ func newDrive(p *process, o *persist.Options) *drive {
 	d := &drive{jobs: jobs{p: p}, faults: p.w.o.Faults.Disk, well: p.w.now}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.files = newFiles(d)
-	o.FS, o.Driver, o.Policy, o.Segment = d.files, d, d.faults.Policy, segmentBytes
+	o.FS, o.Driver, o.Policy, o.SegmentSize = d.files, d, d.faults.Policy, segmentBytes
 	o.Outcomes = func() []changelog.Saga { return p.sagas.Outcomes() }
 	if p.w.ledger != nil {
-		o.Outlast = func(ctx context.Context) error { return p.recoveryPoints.Outlast(ctx) }
+		o.AwaitRecoveryPoint = func(ctx context.Context) error { return p.recoveryPoints.Outlast(ctx) }
 	}
 	if names, _ := p.node.disk.List(); slices.ContainsFunc(names, isCheckpoint) {
 		p.w.Stats.Resumed++
@@ -93,7 +93,7 @@ func (d *drive) start() {
 		p.node.truth = nil
 	}
 	p.node.truth.cut(p.last())
-	p.log.Read(func(r *changelog.Reader, _ []byte, end uint64) {
+	p.log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) {
 		if r.Commit(end); end == p.last() && !p.dead {
 			p.node.truth.note(d)
 		}
@@ -101,7 +101,7 @@ func (d *drive) start() {
 	p.every(driveTick, d.tick)
 	p.every(1000, func() {
 		d.due = true
-		d.Stir()
+		d.Wake()
 	})
 }
 
@@ -122,7 +122,7 @@ func (d *drive) job(f func()) func() {
 }
 
 // Stir implements persist.Driver.
-func (d *drive) Stir() {
+func (d *drive) Wake() {
 	if d.stirred = true; !d.tending {
 		d.tending = true
 		d.p.after(0, d.job(d.tend))
@@ -156,7 +156,7 @@ func (d *drive) tick() {
 	}
 	switch {
 	case d.saving || !p.joined():
-	case p.store.Due(100, leastLog):
+	case p.store.CheckpointDue(100, leastLog):
 		d.spawn(d.round)
 	case len(d.unsecured) > 0:
 		d.spawn(d.secureSome)
@@ -199,7 +199,7 @@ func (d *drive) secureSome() {
 		some = append(some, d.handle(i))
 	}
 	d.saving = true
-	if persist.Secure(d.ctx, d.p.store, some, nil) == nil {
+	if persist.CheckpointPromoted(d.ctx, d.p.store, some, nil) == nil {
 		d.p.w.Stats.Secured += len(some)
 		d.unsecured = d.unsecured[len(some):]
 	}
@@ -239,5 +239,5 @@ func (d *drive) crash(safe uint64) (end uint64) {
 		w.Stats.Outages++
 		n.disk = d.outage()
 	}
-	return d.examine(n.disk.Copy(), safe, "after its crash")
+	return d.examine(n.disk.AfterProcessExit(), safe, "after its crash")
 }

@@ -30,7 +30,7 @@ func (h witness) Expired(k *keyspace.Key) {
 	}
 	w.gone(h.s, name)
 	if e.KS.Journaling() {
-		e.KS.Undo(func() { h.s.revived = append(h.s.revived, name) })
+		e.KS.AddUndo(func() { h.s.revived = append(h.s.revived, name) })
 	}
 }
 

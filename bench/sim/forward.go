@@ -110,7 +110,7 @@ func (f *forwarded) send() {
 			p.w.fail("a request does not come through: %v", err)
 			return
 		}
-		req := r.Run(nil, s.to.clock())
+		req := r.ToEngine(nil, s.to.clock())
 		f.run(s.to.shard(index), &req, s.served, func(text string) {
 			f.cross(s.to, p, func() {
 				if s.asked[f] {

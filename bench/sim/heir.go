@@ -196,7 +196,7 @@ func (r *replica) After(position uint64) []byte {
 // Append implements takeover.Log.
 func (r *replica) Append(records []byte) {
 	r.at.w.Stats.Extended++
-	frame := append(standby.RecordsHead(nil, r.position+uint64(len(records))), records...)
+	frame := append(standby.AppendRecordsHeader(nil, r.position+uint64(len(records))), records...)
 	r.take(frame)
 	r.apply(frame)
 }
@@ -269,7 +269,7 @@ func (w *World) checkSurvivors() {
 			}
 			in := func(of directory.IncarnationID) bool {
 				r := at.replicas[w.arbiter.run[of]]
-				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Kept(i)))
+				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
 			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)

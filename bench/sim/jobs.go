@@ -97,7 +97,7 @@ func (j *jobs) Now() time.Time { return time.UnixMilli(j.p.node.monotonic()) }
 func (j *jobs) Sleep(d time.Duration) { j.wait(d.Milliseconds() + j.p.w.rng.Int64N(pollMost)) }
 
 // Chunk implements persist.Driver.
-func (*jobs) Chunk() int { return syncChunk }
+func (*jobs) ChunkSize() int { return syncChunk }
 
 // poll is marks.Node.Poll.
 func (j *jobs) poll(ctx context.Context, most time.Duration, done func() bool) (bool, error) {

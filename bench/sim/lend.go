@@ -150,7 +150,7 @@ func (o *replicaSender) startSwitchover(shards []directory.StoredShard, lent boo
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
 	p.switchover = &switchover{to: o, shards: shards, lent: lent, until: w.now + switchoverTimeout}
-	p.switchover.each(p, engine.ForNode.Seal)
+	p.switchover.each(p, engine.SealForHandoff.Seal)
 	if p.mishap || !w.chance(mishaps) {
 		return
 	}
@@ -188,10 +188,10 @@ func (g *switchover) tick(p *process) {
 		if p.switchover = nil; g.step == recalling {
 			w.Stats.Recalled++
 		}
-		g.each(p, engine.ForNode.Unseal)
+		g.each(p, engine.SealForHandoff.Unseal)
 	case g.step == sealing && !slices.ContainsFunc(g.shards, unsealed):
 		g.step, g.commitPosition = asking, p.last()
-		p.log.Pass()
+		p.log.Flush()
 		g.to.ask(func(epochs map[int]uint64, _ []int) {
 			if has(epochs, g.shards) {
 				g.step = agreed
@@ -245,7 +245,7 @@ func (p *process) applySwitchovers(before, d *directory.Topology) {
 				}
 			}
 			if r != nil && !r.ended {
-				got, err := r.standby.Hand(i)
+				got, err := r.standby.Detach(i)
 				if err != nil {
 					p.w.fail("node %d, shard %d: %v", p.number, i, err)
 				}

@@ -147,7 +147,7 @@ func (l *link) send(frame []byte) {
 
 // take notes how far a frame brings the log.
 func (r *replica) take(frame []byte) {
-	if records, end := standby.Records(frame); end != 0 {
+	if records, end := standby.ParseRecords(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
 			r.at.w.fail("node %d has the log of %d up to %d, and gets it from %d", r.at.number, r.of.number, r.position, begin)
 		}
@@ -157,7 +157,7 @@ func (r *replica) take(frame []byte) {
 
 // apply carries out a frame.
 func (r *replica) apply(frame []byte) {
-	if err := r.standby.Frame(frame); err != nil {
+	if err := r.standby.Apply(frame); err != nil {
 		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.of.number, err)
 	}
 }
@@ -186,7 +186,7 @@ func (l *link) question(needs func() *replica, f func(r *replica) func()) {
 // ask asks which shards the partner has, with their epochs, and which are arriving there.
 func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
 	l.question(nil, func(r *replica) func() {
-		has, arriving := r.standby.Has(), r.standby.Arriving()
+		has, arriving := r.standby.Epochs(), r.standby.Arriving()
 		return func() { then(has, arriving) }
 	})
 }
@@ -195,8 +195,8 @@ func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
 func (r *replica) end() *replay.State {
 	r.drain()
 	r.frozen, r.ended = true, true
-	all, err := r.standby.Take()
-	if err != nil || r.standby.Differs.Load() {
+	all, err := r.standby.Finish()
+	if err != nil || r.standby.Diverged.Load() {
 		r.at.w.fail("a copy at node %d is not what its owner has: %v", r.at.number, err)
 		return &replay.State{}
 	}

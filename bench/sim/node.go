@@ -220,7 +220,7 @@ func (p *process) fence() {
 	p.sagas.Fence()
 	for _, s := range p.shards {
 		if s != nil {
-			s.engine.Expel()
+			s.engine.RejectWaiters()
 		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 )
 
 // tight are limits that a few replies reach.
-var tight = changelog.Limits{Output: 24, Held: 32, Uncommitted: 64}
+var tight = changelog.Limits{Output: 24, TotalOutput: 32, Uncommitted: 64}
 
 // outlets are the connections of a process in a tight world.
 type outlets struct {
@@ -30,7 +30,7 @@ type outlets struct {
 type outlet struct {
 	p      *process
 	apart  bool // frames that need not wait overtake those that do
-	held   changelog.Held
+	held   changelog.OutputQueue
 	frames []heldFrame // that held has
 	unread []input
 	reads  int // how many inputs were read
@@ -91,7 +91,7 @@ func (o *outlet) read(size int, take func()) {
 	switch {
 	case o.held.Len() >= tight.Output:
 		s.ForOutput++
-	case o.p.outlets.held() >= tight.Held:
+	case o.p.outlets.held() >= tight.TotalOutput:
 		s.ForHeld++
 	default:
 		s.ForUncommitted++
@@ -100,7 +100,7 @@ func (o *outlet) read(size int, take func()) {
 
 // resume reads what waits, until the connection is crowded.
 func (o *outlet) resume() {
-	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tight.Crowded(&o.held, p.outlets.held(), p.log)); {
+	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tight.Exceeded(&o.held, p.outlets.held(), p.log)); {
 		next := o.unread[0]
 		o.unread = o.unread[1:]
 		o.reads++
@@ -122,7 +122,7 @@ func (o *outlet) send(p *process, size int, wrote written, out output) {
 // release lets the output go that need not wait any more, and has the connections read again.
 func (all *outlets) release(safe uint64) {
 	for _, o := range all.all {
-		for left := len(o.held.Take(safe)); left > 0; {
+		for left := len(o.held.Release(safe)); left > 0; {
 			f := o.frames[0]
 			if o.frames, left = o.frames[1:], left-f.size; f.after > safe {
 				o.p.w.fail("output leaves node %d that depends on %d, and the log is safe up to %d", o.p.number, f.after, safe)
@@ -181,7 +181,7 @@ func (w *World) checkLimits() {
 				w.fail("node %d has read a connection with %d bytes of held output", p.number, own)
 			}
 		}
-		if held >= tight.Held || unsafe >= tight.Uncommitted {
+		if held >= tight.TotalOutput || unsafe >= tight.Uncommitted {
 			w.fail("node %d has read connections with %d bytes of held output, and %d of unsafe records", p.number, held, unsafe)
 		}
 	}

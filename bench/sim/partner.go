@@ -84,15 +84,15 @@ func (p *process) tickReplication() {
 
 func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSender {
 	o := &replicaSender{p: p, at: at, link: newLink(p, to)}
-	o.log = p.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
+	o.log = p.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 		if !o.gates {
 			r.Commit(end)
 		}
-		o.send(append(standby.RecordsHead(nil, end), records...))
+		o.send(append(standby.AppendRecordsHeader(nil, end), records...))
 	})
 	o.begin = o.log.From()
 	for _, id := range p.sagas.Outcomes() {
-		p.log.Remind(id)
+		p.log.RewriteCommit(id)
 	}
 	o.acknowledged = func(position uint64) {
 		if o.gates {
@@ -116,7 +116,7 @@ func (o *replicaSender) tick() {
 	case p.w.now < o.until, o.questions > 0:
 	case !o.inSync || bare:
 		o.until = p.w.now + maxSilence
-		p.log.Pass()
+		p.log.Flush()
 		o.ask(func(has map[int]uint64, arriving []int) {
 			if o.until = 0; !o.leaves && o.sync == nil && p.env.Topology.Load().LayoutVersion() == d.LayoutVersion() {
 				o.heard(has, arriving)
@@ -142,10 +142,10 @@ func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 		case o.full():
 			p.w.Stats.Cramped++
 			return
-		case p.log.Undecided() >= o.log.From():
+		case p.log.DecidedUpTo() >= o.log.From():
 			p.w.Stats.FullSyncs++
 			o.sync = &fullSync{s, engine.NewSnapshotScan(s.engine)}
-			o.send(standby.Begin(i, s.engine))
+			o.send(standby.SnapshotBeginFrame(i, s.engine))
 			return
 		default:
 			return
@@ -158,7 +158,7 @@ func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 		o.tell(all)
 		return
 	}
-	p.log.At(func(uint64) { o.gates = true }) // the answer to the next question shows that it has all that was ever safe
+	p.log.Barrier(func(uint64) { o.gates = true }) // the answer to the next question shows that it has all that was ever safe
 }
 
 // full tells whether the partner has no room.
@@ -168,21 +168,21 @@ func (o *replicaSender) full() bool { return !o.p.w.calm && o.p.w.now < o.to.nod
 func (o *replicaSender) copyMore() {
 	f, log := o.sync, o.p.log
 	var ops []byte
-	done := f.scan.Gone()
+	done := f.scan.Invalidated()
 	switch {
 	case done:
-	case !f.scan.Settled():
+	case !f.scan.CanFinish():
 		ops, _ = f.scan.Next(syncChunk, false)
 	case f.scan.Finish(func(b []byte) { ops = append(ops, b...) }):
-		if done = true; log.Undecided() >= o.log.From() {
-			log.At(func(position uint64) { o.send(standby.Exact(f.s.index, f.s.engine, ops, position)) })
+		if done = true; log.DecidedUpTo() >= o.log.From() {
+			log.Barrier(func(position uint64) { o.send(standby.SnapshotEndFrame(f.s.index, f.s.engine, ops, position)) })
 		}
 	}
 	if done {
 		f.scan.End()
 		o.sync = nil
 	} else if len(ops) > 0 {
-		o.send(standby.Data(nil, f.s.index, ops))
+		o.send(standby.AppendSnapshotData(nil, f.s.index, ops))
 	}
 }
 
@@ -215,7 +215,7 @@ func (o *replicaSender) compare() {
 	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
 		for _, key := range keysOf(s.engine, 0) {
 			p.w.Stats.Compared++
-			p.log.At(func(uint64) { o.send(standby.Digest(s.index, s.engine, int(slotOf([]byte(key))))) })
+			p.log.Barrier(func(uint64) { o.send(standby.DigestFrame(s.index, s.engine, int(slotOf([]byte(key))))) })
 		}
 	}
 }

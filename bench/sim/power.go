@@ -43,7 +43,7 @@ func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
 
 // Keep implements marks.Disk.
 func (m marked) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) {
-	m.p.log.Pass()
+	m.p.log.Flush()
 	return false, m.p.store.Sync()
 }
 
@@ -127,7 +127,7 @@ func (w *World) blackout() {
 	w.ledger.blackout(last)
 	c.era++
 	for _, n := range w.nodes[1:] {
-		left := n.disk.Crash(w.rng.Uint64())
+		left := n.disk.AfterPowerLoss(w.rng.Uint64())
 		n.crash(w.between(50, downMost))
 		n.disk, n.rewound = left, 0
 		n.boot++

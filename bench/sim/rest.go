@@ -96,7 +96,7 @@ func (x *exchange) commit() {
 	}
 	x.decided, w.arbiter.exchange = true, nil
 	p.node.illUntil = max(p.node.illUntil, w.now+convalescence)
-	image := cmp.Or(p.image, p.node.disk).Copy()
+	image := cmp.Or(p.image, p.node.disk).AfterProcessExit()
 	if x.to.handed == nil {
 		x.to.handed = map[int]*disk.Memory{}
 	}

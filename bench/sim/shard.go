@@ -21,7 +21,7 @@ type shardNode struct {
 
 func newShardNode(p *process, i int) *shardNode {
 	s := &shardNode{p: p, index: i, engine: p.w.o.Setup.engine(i, p.log.Shard(i))}
-	s.engine.Join(i, heard{p})
+	s.engine.SetCoordinators(i, heard{p})
 	s.heed()
 	return s
 }
@@ -164,14 +164,14 @@ func (s *shardNode) do(f func()) {
 
 // settle is called after whatever the shard has done.
 func (s *shardNode) settle() {
-	s.engine.Settle()
+	s.engine.Flush()
 	s.p.settle()
 }
 
 // carryOut has the shard carry out a task, and notes what the call's moment is.
 func (s *shardNode) carryOut(t *engine.Task) {
 	e, w := s.engine, s.p.w
-	crowded, alone := e.Crowded(), e.Alone
+	crowded, alone := e.HasSharedKeys(), e.LockUpgradeWaits
 	if t.Kind != engine.TaskRun {
 		w.trace("node %d, shard %d: saga %d ends, %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
@@ -198,16 +198,16 @@ func (s *shardNode) carryOut(t *engine.Task) {
 			done(t)
 		}
 	}
-	if e.Do(t); t.Kind != engine.TaskRun {
+	if e.HandleTask(t); t.Kind != engine.TaskRun {
 		s.restoreAbortedDeletes()
 	} else if t.Result == engine.Ran {
 		s.ran(t)
 	}
 	s.settle()
-	if !crowded && e.Crowded() {
+	if !crowded && e.HasSharedKeys() {
 		w.Stats.Crowds++
 	}
-	w.Stats.Alone += int(e.Alone - alone)
+	w.Stats.Alone += int(e.LockUpgradeWaits - alone)
 }
 
 // ran notes that a task has run.
@@ -224,9 +224,9 @@ func (s *shardNode) ran(t *engine.Task) {
 type heard struct{ p *process }
 
 // Answer implements engine.Coordinators.
-func (h heard) Answer(a *engine.SagaResponse) {
+func (h heard) Respond(a *engine.SagaResponse) {
 	if a.Kind == engine.ResponseWound {
 		h.p.w.Stats.Wounds++
 	}
-	h.p.sagas.Answer(a)
+	h.p.sagas.Respond(a)
 }

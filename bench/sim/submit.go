@@ -109,14 +109,14 @@ func (w *World) committed(id engine.SagaID, attempt uint64) {
 func (w *World) sent(o *engine.SagaRequest) {
 	switch s := &w.Stats; o.Kind {
 	case engine.RequestRun:
-		if len(o.Work) == 0 && len(o.Prepare) == 0 {
+		if len(o.Work) == 0 && len(o.Participants) == 0 {
 			s.Confirms++
 		}
-		if len(o.Work) > 0 && o.Mute {
+		if len(o.Work) > 0 && o.DiscardReplies {
 			s.Workspaces++
 		}
 	case engine.RequestAbort:
-		if o.Again {
+		if o.WillRetry {
 			s.Again++
 		}
 	case engine.RequestQueryVote:

@@ -41,7 +41,7 @@ func (w *World) startDuplicate() {
 		old.apartUntil = w.now + w.between(50, cutMost)
 	}
 	w.after(w.rng.Int64N(twinMost), func() { old.retire() })
-	n.disk, n.twin = n.disk.Copy(), twin{beside: n.incarnations + 1}
+	n.disk, n.twin = n.disk.AfterProcessExit(), twin{beside: n.incarnations + 1}
 	n.start()
 }
 

@@ -421,7 +421,7 @@ func (w *World) settled() bool {
 			return false
 		}
 		for _, s := range n.p.shards {
-			if s != nil && (s.engine.Sagas() > 0 || s.engine.AnyLocked() || w.now <= s.stalledUntil) {
+			if s != nil && (s.engine.SagaCount() > 0 || s.engine.AnyLocked() || w.now <= s.stalledUntil) {
 				return false
 			}
 		}
@@ -438,8 +438,8 @@ func (w *World) leaks() {
 			w.fail("node %d: %d sagas, or participants, live on", n.number, live)
 		}
 		for _, s := range n.p.shards {
-			if s != nil && (s.engine.Sagas() > 0 || s.engine.AnyLocked()) {
-				w.fail("node %d, shard %d: %d sagas, locked %v", n.number, s.index, s.engine.Sagas(), s.engine.AnyLocked())
+			if s != nil && (s.engine.SagaCount() > 0 || s.engine.AnyLocked()) {
+				w.fail("node %d, shard %d: %d sagas, locked %v", n.number, s.index, s.engine.SagaCount(), s.engine.AnyLocked())
 			}
 		}
 		if n.p.moving() {

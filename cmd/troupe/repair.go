@@ -36,7 +36,7 @@ func repairCommand() *cobra.Command {
 			}
 			var told strings.Builder
 			for _, d := range found {
-				fmt.Fprintf(&told, "%s is damaged: %s.\n", d.File, d.What)
+				fmt.Fprintf(&told, "%s is damaged: %s.\n", d.File, d.Description)
 			}
 			if err := sure.ask(c, told.String()+"The rest can be saved."); err != nil {
 				return err

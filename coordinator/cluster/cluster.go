@@ -165,7 +165,7 @@ func (c *Cluster) resume(ctx context.Context) error {
 
 // alone tells whether the replica is the only voter. Then its whole log is committed once it leads.
 func alone(st *replica.Status) bool {
-	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.Votes(st.ID)
+	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
 }
 
 // resumeEvery is how often resume checks how far the log is read.
@@ -178,7 +178,7 @@ func (c *Cluster) startRaft(bootstrap bool) error {
 		Node: replica.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
 			Warn: func(format string, args ...any) { c.o.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
-			Note: func(format string, args ...any) { c.o.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
+			Info: func(format string, args ...any) { c.o.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
 		},
 		Send:    func(to uint64, msg []byte) { c.sendRaft(id, to, msg) },
 		Observe: c.store.observe,

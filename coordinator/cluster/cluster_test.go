@@ -86,7 +86,7 @@ func TestCutOff(t *testing.T) {
 	g := of(t, 4)
 	g.voters(3)
 	cut := g.nodes[3]
-	if cut.raft().Status().Conf.Votes(cut.id.RaftID) {
+	if cut.raft().Status().Conf.IsVoter(cut.id.RaftID) {
 		cut = g.nodes[2]
 	}
 	number := cut.Topology().Self

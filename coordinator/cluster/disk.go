@@ -113,7 +113,7 @@ func (c *Cluster) isOrphan() bool {
 func (c *Cluster) rebuildCatalog() error {
 	data, at := c.storedShards(), time.Now().UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), c.o.Cluster, c.id.Shards, c.me(), at, slices.Concat(c.o.Settings, c.o.initialSettings())...)
-	r, err := c.raft().Refound(func() (applied uint64, err error) {
+	r, err := c.raft().ForceNewGroup(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
 			var next *catalog.State
 			if next, err = catalog.Rebuild(bootstrap, c.id.Cluster, c.id.Recoveries, data); err == nil {

@@ -279,7 +279,7 @@ func TestLogMissing(t *testing.T) {
 		n.stop()
 	}
 	voter := 0
-	if !old[0].store.group().Conf.Votes(old[0].id.RaftID) {
+	if !old[0].store.group().Conf.IsVoter(old[0].id.RaftID) {
 		voter = 1
 	}
 	lost, other := old[1-voter].o, old[voter].o

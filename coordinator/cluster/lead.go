@@ -230,7 +230,7 @@ func (l *leader) change(a catalog.ConfChange) {
 	switch {
 	case a.Kind == catalog.AddVoter:
 		kind = replica.Promote
-	case a.Kind == catalog.AddLearner && st.Conf.Votes(a.RaftID):
+	case a.Kind == catalog.AddLearner && st.Conf.IsVoter(a.RaftID):
 		kind = replica.Demote
 	case a.Kind == catalog.AddLearner:
 		kind = replica.AddLearner
@@ -259,7 +259,7 @@ func (c *Cluster) leaderView(st *replica.Status) catalog.View {
 
 func raftView(st *replica.Status) catalog.Raft {
 	r := catalog.Raft{Self: st.ID, Commit: st.Commit, Pending: st.Conf.Joint()}
-	r.Peers = append(r.Peers, catalog.Peer{ID: st.ID, Voter: st.Conf.Votes(st.ID), Active: true, Match: st.Last})
+	r.Peers = append(r.Peers, catalog.Peer{ID: st.ID, Voter: st.Conf.IsVoter(st.ID), Active: true, Match: st.Last})
 	for _, p := range st.Peers {
 		if p.ID != st.ID {
 			r.Peers = append(r.Peers, catalog.Peer{ID: p.ID, Voter: !p.Learner, Active: p.Active, Match: p.Match})

@@ -60,7 +60,7 @@ func (c leaver) handOver(ctx context.Context) error {
 	if err := c.begin(ctx); err != nil {
 		return err
 	}
-	for c.Owned() > 0 || c.raft().Status().Conf.Votes(c.id.RaftID) {
+	for c.Owned() > 0 || c.raft().Status().Conf.IsVoter(c.id.RaftID) {
 		if c.keeps && c.mustStay() { // then the others can give it their shards
 			if _, err := c.Propose(ctx, catalog.NewStay(c.id.ID, time.Now().UnixMilli())); err != nil {
 				return err

@@ -154,7 +154,7 @@ func TestForget(t *testing.T) {
 		d := n.Topology()
 		return len(d.Members) == 2 && owned(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
-	g.all("a group without it", func(n *node) bool { return !n.store.group().Conf.Has(was.RaftID) })
+	g.all("a group without it", func(n *node) bool { return !n.store.group().Conf.Contains(was.RaftID) })
 	if err := by.Remove(within(t), 1); err == nil {
 		t.Error("a member was forgotten twice")
 	}
@@ -179,7 +179,7 @@ func TestForgottenComesBack(t *testing.T) {
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })
 	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
-	g.wait("a group without it", func() bool { return !g.leader().store.group().Conf.Has(cut.id.RaftID) })
+	g.wait("a group without it", func() bool { return !g.leader().store.group().Conf.Contains(cut.id.RaftID) })
 	g.cut(cut, false)
 	g.oneCluster(3)
 	g.all("a lease", (*node).serves)

@@ -163,7 +163,7 @@ func (c *Cluster) refound() error {
 	if c.o.Disk != nil && c.hooks.Load() == nil {
 		restart = c.o.Disk.RestartInfo()
 	}
-	r, err := c.raft().Refound(func() (applied uint64, err error) {
+	r, err := c.raft().ForceNewGroup(func() (applied uint64, err error) {
 		c.store.change(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()

@@ -126,7 +126,7 @@ func (g *group) replaced(old, now identity) {
 	g.t.Helper()
 	g.all("another replica in place of one that is lost", func(m *node) bool {
 		conf := m.store.group().Conf
-		return !conf.Has(old.RaftID) && conf.Votes(now.RaftID) && len(conf.Voters) == 3
+		return !conf.Contains(old.RaftID) && conf.IsVoter(now.RaftID) && len(conf.Voters) == 3
 	})
 }
 

@@ -23,7 +23,7 @@ func (c *Cluster) givesUpLease() bool {
 		return false
 	}
 	st := c.raft().Status()
-	return len(st.Conf.Voters) != 1 || !st.Conf.Votes(st.ID)
+	return len(st.Conf.Voters) != 1 || !st.Conf.IsVoter(st.ID)
 }
 
 // resignIfStalled transfers the leadership of a stalled node to the voter with the longest log, so that a healthy node

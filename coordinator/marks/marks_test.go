@@ -59,7 +59,7 @@ func (w *world) Set(_ context.Context, next catalog.RecoveryPoint) error {
 // write changes something at a node, and returns the position once a client may hear of it.
 func (w *world) write(at int) uint64 {
 	log := w.nodes[at].Log
-	for log.Remind(changelog.Saga{}); log.Committed() < log.Last(); {
+	for log.RewriteCommit(changelog.Saga{}); log.Committed() < log.Last(); {
 		time.Sleep(time.Millisecond)
 	}
 	return log.Last()

@@ -96,7 +96,7 @@ func (n *Node) Answer(ctx context.Context, r Request) (Response, error) {
 		n.held.Close()
 	}
 	// A new reader also ends the piece that the others get next, so a frame on the disk ends at its position.
-	n.round, n.held = r.Round, n.Log.Read(func(*changelog.Reader, []byte, uint64) {})
+	n.round, n.held = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
 		n.After(hold, release)
 	} else {

@@ -71,7 +71,7 @@ func frame(kind FrameKind, seq uint64) *Frame {
 	return &Frame{Kind: kind, Move: 7, Seq: seq, Body: []byte("x")}
 }
 
-func left(n int) engine.Progress { return engine.Progress{Left: n} }
+func left(n int) engine.Progress { return engine.Progress{Remaining: n} }
 
 const much = 100_000 // left of an export
 
@@ -179,7 +179,7 @@ func TestSourceBehind(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	chunk := func(left, behind int, now int64) []Action {
-		return s.Chunk([]byte("x"), false, nil, engine.Progress{Left: left, Behind: behind}, now)
+		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: behind}, now)
 	}
 	expect(t, "much", chunk(much, MaxBehind, 1), "chunk 0, ExportChunk")
 	expect(t, "too much", chunk(much, MaxBehind+1, 2), "chunk 1, Seal, ExportChunk")

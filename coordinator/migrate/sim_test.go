@@ -70,14 +70,14 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 type quiet struct{}
 
 func (quiet) Notify(int, engine.Class, string, []byte) {}
-func (quiet) Answer(*engine.SagaResponse)              {}
+func (quiet) Respond(*engine.SagaResponse)             {}
 
 // boot starts a node's process, whose shard is closed and empty.
 func (w *world) boot(n *node) {
 	n.e = engine.New(engine.Options{
 		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: quiet{}, Config: engine.DefaultConfig(),
 	})
-	n.e.Join(0, quiet{})
+	n.e.SetCoordinators(0, quiet{})
 	n.e.Close()
 	n.source, n.target, n.todo = nil, nil, nil
 	n.life++
@@ -254,7 +254,7 @@ func (w *world) work(n *node) {
 		if n.source != nil && n.source.Move() == a.Move {
 			p := n.e.ExportProgress()
 			if w.rand.Intn(10) == 0 {
-				p.Behind += MaxBehind // as if clients wrote faster
+				p.PendingBytes += MaxBehind // as if clients wrote faster
 			}
 			w.carry(n, n.source.Chunk(chunk, done, nil, p, w.now))
 		}
@@ -364,7 +364,7 @@ func (w *world) step() {
 		w.now += int64(w.rand.Intn(20))
 		n.e.Tick(w.now)
 		if n.source != nil {
-			w.carry(n, n.source.Tick(w.now, int(n.e.Behind.Load())))
+			w.carry(n, n.source.Tick(w.now, int(n.e.ExportPendingBytes.Load())))
 		}
 	case k < 91:
 		if len(w.proposals) > 0 {

@@ -109,7 +109,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 		s.push(chunk, now)
 	}
 	s.last = done
-	if s.scanIdleSince = min(s.scanIdleSince, now); chunk != nil && p.Left > 0 {
+	if s.scanIdleSince = min(s.scanIdleSince, now); chunk != nil && p.Remaining > 0 {
 		s.scanIdleSince = math.MaxInt64
 	}
 	s.weigh(now)
@@ -120,7 +120,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // weigh seals the shard when little is left, or when changes come faster than they are sent. In the latter case
 // the shard serves again once half of them are sent, or if the target is silent.
 func (s *Source) weigh(now int64) {
-	left, behind, waited := s.progress.Left, s.progress.Behind, now-s.scanIdleSince
+	left, behind, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
 	over := left == 0 && (behind <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
 	silent := len(s.unacked) > 0 && now-s.heardAt >= ResendAfter
 	switch {
@@ -219,7 +219,7 @@ func (s *Source) Suspected(now int64) []Action {
 
 // Tick is to be called every few milliseconds. behind is the present engine.Progress.Behind.
 func (s *Source) Tick(now int64, behind int) []Action {
-	s.progress.Behind = behind
+	s.progress.PendingBytes = behind
 	switch s.phase {
 	case copying, sealed:
 		if len(s.unacked) > 0 && now-s.heardAt >= StallTimeout {

@@ -52,7 +52,7 @@ func newFlood(t *testing.T, keys, size int) *flood {
 		*e = engine.New(engine.Options{
 			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: quiet{}, Config: engine.DefaultConfig(),
 		})
-		(*e).Join(0, quiet{})
+		(*e).SetCoordinators(0, quiet{})
 	}
 	f.to.Close()
 	for range keys {
@@ -142,7 +142,7 @@ func TestMoveOfWhatIsWrittenAtFullSpeed(t *testing.T) {
 					f.write()
 				}
 				longest = max(longest, f.now-f.wrote)
-				f.carry(f.source.Tick(f.now, int(f.from.Behind.Load())))
+				f.carry(f.source.Tick(f.now, int(f.from.ExportPendingBytes.Load())))
 				f.work(t)
 				for budget += floodLink; len(f.road) > 0 && budget > len(f.road[0]); {
 					chunk := f.road[0]

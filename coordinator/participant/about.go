@@ -49,7 +49,7 @@ func (r *record) add(work []engine.Work) {
 
 // id returns the log's identity of a participant.
 func (n *Participants) id(p *participant) changelog.Saga {
-	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, Of: uint64(n.of)}
+	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(n.of)}
 }
 
 // about returns what the log is to have about p.
@@ -74,7 +74,7 @@ var errAbout = errors.New("participant: the log says of a prepared saga what thi
 
 // ReadPromise reads what the log has about a participant.
 func ReadPromise(id changelog.Saga, about []byte) (*Promise, error) {
-	p := &Promise{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Of: directory.IncarnationID(id.Of), Locks: map[int][]locks.Key{}}
+	p := &Promise{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Of: directory.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
 	r := aboutReader{rest: about}
 	if version := r.number(); version != aboutVersion {
 		return nil, errAbout

@@ -84,8 +84,8 @@ func (p *participant) begin(o *engine.SagaRequest) []engine.Work {
 	p.state, p.number, p.heard = running, o.Round, o.Now
 	p.inside, p.pending, p.late, p.marks, p.result = true, len(work), nil, p.marks[:0], engine.Ran
 	p.budget = reply.Budget{}
-	if p.confirms = p.prepared; len(o.Prepare) > 0 {
-		p.prepared, p.undecided = true, append(p.undecided[:0], o.Prepare...)
+	if p.confirms = p.prepared; len(o.Participants) > 0 {
+		p.prepared, p.undecided = true, append(p.undecided[:0], o.Participants...)
 	}
 	p.response = engine.SagaResponse{Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0]}
 	return work
@@ -125,7 +125,7 @@ func (p *participant) complete() *engine.SagaResponse {
 		p.response.Kind = engine.ResponseFailed
 	case engine.TooLarge:
 		p.response.Kind, p.response.Out, p.response.Ends = engine.ResponseTooLarge, nil, nil
-	case engine.Doubtful:
+	case engine.InDoubt:
 		p.response.Kind = engine.ResponseInDoubt
 	default:
 		p.response.Kind = engine.ResponseWrongNode
@@ -166,14 +166,14 @@ func (p *participant) repeat(o *engine.SagaRequest) *engine.SagaResponse {
 	case p.state == running, o.Round != p.number:
 		return nil
 	}
-	return p.response.Own() // who has asked before may still be reading it
+	return p.response.Clone() // who has asked before may still be reading it
 }
 
 // outcome returns the answer that tells how the attempt has ended.
 func (p *participant) outcome() *engine.SagaResponse {
 	a := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
 	if p.state == committed {
-		a.Kind, a.Kept = engine.ResponseCommitted, p.pinned
+		a.Kind, a.OutcomeRetained = engine.ResponseCommitted, p.pinned
 	}
 	return a
 }

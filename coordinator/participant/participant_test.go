@@ -54,13 +54,13 @@ func (n *node) Self() directory.IncarnationID { return n.self }
 func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (n *node) Do(t *engine.Task) {
-	name := map[engine.TaskKind]string{engine.TaskRun: "run", engine.TaskCommit: "commit", engine.TaskAbort: "abort", engine.TaskRetry: "retry", engine.TaskDoubt: "doubt"}[t.Kind]
+	name := map[engine.TaskKind]string{engine.TaskRun: "run", engine.TaskCommit: "commit", engine.TaskAbort: "abort", engine.TaskRetry: "retry", engine.TaskInDoubt: "doubt"}[t.Kind]
 	n.tasks = append(n.tasks, fmt.Sprint(name, " ", t.Shard))
 	switch {
 	case t.Kind != engine.TaskRun:
 	case n.holds[t.Shard]:
 		t.Result = engine.Waiting
-		n.busy = append(n.busy, t.Post())
+		n.busy = append(n.busy, t.CloneForSend())
 	default:
 		answer(t)
 	}
@@ -116,7 +116,7 @@ func text(a *engine.SagaResponse) string {
 func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
 	o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
-		o.Prepare = []directory.IncarnationID{1, 2}
+		o.Participants = []directory.IncarnationID{1, 2}
 	}
 	for _, s := range shards {
 		o.Work = append(o.Work, engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
@@ -254,7 +254,7 @@ func TestOneKnowsTheOutcome(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []directory.IncarnationID{1, 2} {
 		n.nodes[p].Take(&engine.SagaRequest{
-			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
+			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
 			Work: []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
@@ -282,7 +282,7 @@ func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	if !n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Ending: engine.Ending{Keep: true}}).Kept {
+	if !n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
 		t.Error("it does not say that it keeps the outcome")
 	}
 	n.end(1, engine.RequestCommit, 1) // the order from before, which comes late
@@ -293,12 +293,12 @@ func TestEras(t *testing.T) {
 			id++
 		}
 		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
-		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, Ending: engine.Ending{Quiet: true}})
+		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true}})
 	}
 	if other(2); live() != 1 {
 		t.Fatal("an outcome that was to be kept is forgotten")
 	}
-	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, Ending: engine.Ending{Quiet: true}})
+	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true}})
 	if other(3); live() != 1 {
 		t.Fatal("it is forgotten after one era")
 	}
@@ -313,7 +313,7 @@ func TestEras(t *testing.T) {
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
 	n.nodes[1].Take(&engine.SagaRequest{
-		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Prepare: []directory.IncarnationID{1, 2, coordinator},
+		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.standing[coordinator], n.standing[2] = Down, Down

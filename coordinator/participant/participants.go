@@ -99,7 +99,7 @@ func (n *Participants) Take(o *engine.SagaRequest) *engine.SagaResponse {
 		if o.Kind == engine.RequestAbort {
 			end = n.abort
 		}
-		if a := end(s, o); !o.Quiet {
+		if a := end(s, o); !o.NoResponse {
 			return a
 		}
 	case engine.RequestResolve:
@@ -172,8 +172,8 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest,
 		w, t := &work[i], &p.task
 		*t = engine.Task{
 			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
-			First: o.Round == 1 || !p.has(w.Shard), Proto: o.Proto, Shares: o.Shares, Mute: o.Mute,
-			Allowance: o.Allowance, Done: n.done,
+			First: o.Round == 1 || !p.has(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly, DiscardReplies: o.DiscardReplies,
+			Limits: o.Limits, Done: n.done,
 			Outcome: engine.Outcome{Out: p.response.Out, Ends: p.response.Ends, Budget: p.budget},
 		}
 		if t.First {
@@ -216,7 +216,7 @@ func (n *Participants) complete(p *participant) *engine.SagaResponse {
 func (n *Participants) conclude(p *participant, commit bool) {
 	if log := n.host.Log(); log != nil && (p.made || p.wrote && commit) {
 		p.made, p.wrote = false, false
-		log.Conclude(n.id(p), commit)
+		log.Decide(n.id(p), commit)
 	}
 }
 
@@ -238,7 +238,7 @@ func (n *Participants) finished(t *engine.Task) {
 		s.mu.Unlock()
 		return
 	}
-	a := n.complete(p).Own()
+	a := n.complete(p).Clone()
 	s.mu.Unlock()
 	n.host.Tell(a)
 }
@@ -247,20 +247,20 @@ func (n *Participants) finished(t *engine.Task) {
 func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
 	s.era(n.process(o.Saga)).hear(s, o.Era)
-	p, kept := s.find(o), o.Keep
+	p, kept := s.find(o), o.RetainOutcome
 	switch {
 	case p == nil || p.attempt != o.Attempt: // it was lost with the process before this one
 	case p.ended():
-		if o.Keep {
+		if o.RetainOutcome {
 			p.pinned = true
-		} else if o.Quiet { // the saga has ended everywhere; another order may be older than one that said Keep
+		} else if o.NoResponse { // the saga has ended everywhere; another order may be older than one that said Keep
 			s.know(n, p, o.Era)
 		}
 		kept = p.pinned
 	case p.state == running:
 		s.mu.Unlock()
 		return nil // a copy of an older attempt's, as it seems
-	case o.Quiet && !p.prepared:
+	case o.NoResponse && !p.prepared:
 		delete(s.live, o.Saga) // nobody will ask how a saga has ended that has only read
 		s.mu.Unlock()
 		n.end(p, engine.TaskCommit, o.Now)
@@ -268,19 +268,19 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 		return nil
 	default:
 		p.era = o.Era
-		s.finish(n, p, committed, o.Keep)
+		s.finish(n, p, committed, o.RetainOutcome)
 		s.mu.Unlock()
 		n.end(p, engine.TaskCommit, o.Now)
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
-	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: o.Saga, Attempt: o.Attempt, Kept: kept}
+	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: o.Saga, Attempt: o.Attempt, OutcomeRetained: kept}
 }
 
 // abort takes the attempt's changes back, unless its participants decide among themselves.
 func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	how := engine.TaskAbort
-	if o.Again {
+	if o.WillRetry {
 		how = engine.TaskRetry
 	}
 	s.mu.Lock()

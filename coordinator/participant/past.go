@@ -59,7 +59,7 @@ func (n *Participants) Outcomes() (all []changelog.Saga) {
 			}
 		}
 		for id, attempt := range s.committed {
-			all = append(all, changelog.Saga{ID: uint64(id), Attempt: attempt, Of: uint64(n.of)})
+			all = append(all, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(n.of)})
 		}
 		s.mu.Unlock()
 	}

@@ -13,7 +13,7 @@ import (
 func (n *net) keep() *net {
 	for _, m := range n.nodes {
 		m.log = changelog.New()
-		m.log.Read(func(r *changelog.Reader, records []byte, end uint64) {
+		m.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 			m.disk = append(m.disk, records...)
 			r.Commit(end)
 		})
@@ -27,12 +27,12 @@ func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
 	was, next := n.nodes[p], p+10
 	m := &node{net: n, self: next, holds: map[int]bool{}, log: changelog.New()}
 	m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
-	was.log.Pass()
+	was.log.Flush()
 	prepared := map[changelog.Saga]*Promise{}
 	if err := changelog.Each(was.disk, func(r *changelog.Record) (err error) {
 		switch r.Kind {
 		case changelog.Prepared:
-			prepared[r.Saga], err = ReadPromise(r.Saga, r.About)
+			prepared[r.Saga], err = ReadPromise(r.Saga, r.Metadata)
 		case changelog.Committed:
 			m.Remember(r.Saga, n.now)
 			fallthrough
@@ -173,15 +173,15 @@ func TestYesBindsTheHeir(t *testing.T) {
 func TestPromisesAreRead(t *testing.T) {
 	n := newNet(t).keep()
 	n.run(1, 1, 1, true, 3, 400)
-	n.nodes[1].log.Pass()
+	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
-		p, err := ReadPromise(r.Saga, r.About)
+		p, err := ReadPromise(r.Saga, r.Metadata)
 		if err != nil || !slices.Equal(p.Participants, []directory.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
 			t.Errorf("%+v, %v", p, err)
 		}
-		for i := range r.About {
-			if _, err := ReadPromise(r.Saga, r.About[:i]); err == nil && i != 4 && i != 4+8 { // before a lock
-				t.Errorf("%d of %d bytes are read", i, len(r.About))
+		for i := range r.Metadata {
+			if _, err := ReadPromise(r.Saga, r.Metadata[:i]); err == nil && i != 4 && i != 4+8 { // before a lock
+				t.Errorf("%d of %d bytes are read", i, len(r.Metadata))
 			}
 		}
 		return nil

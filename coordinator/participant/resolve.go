@@ -89,7 +89,7 @@ func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
 	case p != nil && p.attempt > o.Attempt:
 	case p != nil && p.attempt == o.Attempt && p.ended():
 		if p.state == committed { // so all were prepared, and nobody else need be asked
-			vote.Kind, vote.Quiet, vote.Keep = engine.RequestCommit, true, true
+			vote.Kind, vote.NoResponse, vote.RetainOutcome = engine.RequestCommit, true, true
 		}
 	case p != nil && p.attempt == o.Attempt && p.state == ran && p.prepared:
 		p.bound, vote.Kind = true, engine.RequestVoteYes
@@ -233,7 +233,7 @@ func (p *participant) says() *engine.SagaResponse {
 	case p.state == running: // its shards tell what it waits for
 		return &engine.SagaResponse{Kind: engine.ResponseWaiting, Saga: p.saga, Attempt: p.attempt}
 	}
-	return p.response.Own()
+	return p.response.Clone()
 }
 
 // resolve ends a participant without its coordinator: it aborts, or asks the others. s.mu is
@@ -277,7 +277,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 		return
 	}
 	for _, w := range doubt {
-		n.host.Do(&engine.Task{Kind: engine.TaskDoubt, Saga: o.Saga, Attempt: o.Attempt, Now: now, Work: w})
+		n.host.Do(&engine.Task{Kind: engine.TaskInDoubt, Saga: o.Saga, Attempt: o.Attempt, Now: now, Work: w})
 	}
 	for _, q := range ask {
 		own := o

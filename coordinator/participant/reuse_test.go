@@ -55,7 +55,7 @@ func TestListedIsNotUsedAgain(t *testing.T) {
 	at := n.nodes[1]
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	at.Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, Ending: engine.Ending{Keep: true}})
+	at.Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true}})
 	at.Take(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
 	n.tick(keptAfter)
 	n.run(1, 2, 1, true, 3)

@@ -76,7 +76,7 @@ func readBatches(t *saga.Tx, w *reply.Writer, batches ...*batch) {
 		t.DoIn(w, steps)
 		for i, p := range of {
 			n := engine.EachCount(steps[i].Reply)
-			p.done = append(p.done, batchReply{steps[i].Offset() + engine.EachHead, n})
+			p.done = append(p.done, batchReply{steps[i].Offset() + engine.EachHeaderSize, n})
 			for ; n > 0; n-- {
 				_, p.keys = p.keys.Next()
 			}

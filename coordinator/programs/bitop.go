@@ -65,14 +65,14 @@ func bitop(t *saga.Tx) {
 	var fold bitFold
 	negate, occurrences := false, func(int) int { return 1 }
 	switch op := t.Args[1]; {
-	case engine.IsWord(op, "AND"):
+	case engine.IsKeyword(op, "AND"):
 		fold = foldAnd
-	case engine.IsWord(op, "OR"):
+	case engine.IsKeyword(op, "OR"):
 		fold = foldOr
-	case engine.IsWord(op, "XOR"):
+	case engine.IsKeyword(op, "XOR"):
 		fold = foldXor
 		occurrences = func(n int) int { return 2 - n%2 } // pairs cancel out, but still count for the length
-	case engine.IsWord(op, "NOT"):
+	case engine.IsKeyword(op, "NOT"):
 		negate = true
 	default:
 		t.Out.Error(reply.ErrSyntax)
@@ -93,12 +93,12 @@ func bitop(t *saga.Tx) {
 		return
 	}
 	var result []byte
-	if longest < data.LeastExtent || t.Way().ByMessages() { // by messages it is stored after this function has returned
+	if longest < data.MinExtentSize || t.Way().ByMessages() { // by messages it is stored after this function has returned
 		result = make([]byte, longest)
 	} else {
 		room := data.NewExtent(longest)
 		defer room.Withdraw()
-		result = room.Offer(room.Room()[:longest])
+		result = room.Offer(room.Bytes()[:longest])
 	}
 	fold.all(result, sources)
 	if negate {
@@ -122,7 +122,7 @@ func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok b
 		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
 	}
 	var lent [][]byte
-	t.DoIn(&reply.Writer{Proto: reply.RESP2, Lent: &lent}, steps)
+	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &lent}, steps)
 	sources = make([][]byte, len(steps))
 	for i := range steps {
 		if len(steps[i].Reply) == 0 {

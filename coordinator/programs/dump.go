@@ -151,7 +151,7 @@ func restore(t *saga.Tx) {
 	case errors.Is(err, rdb.ErrTooLarge):
 		t.Out.Error(errTooLarge)
 		return
-	case errors.Is(err, rdb.ErrNotThere):
+	case errors.Is(err, rdb.ErrUnsupported):
 		t.Out.Error(errPayload + ": " + reply.Error(errors.Unwrap(err).Error()))
 		return
 	case err != nil:
@@ -233,7 +233,7 @@ func (o *restoreOptions) use(t *saga.Tx) int64 {
 func parseRestore(args [][]byte) (o restoreOptions, refusal reply.Error) {
 	o.idle, o.frequency = -1, -1
 	for i := 4; i < len(args); i++ {
-		is := func(arg string) bool { return engine.IsWord(args[i], arg) }
+		is := func(arg string) bool { return engine.IsKeyword(args[i], arg) }
 		more, ok := i+1 < len(args), true
 		switch {
 		case is("REPLACE"):

@@ -197,7 +197,7 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 			args = append(args[:3:3], []byte("NX"))
 		}
 		steps := t.Steps(2)
-		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.Unasked, to}, Key: 1}
+		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}
 		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
 		if !t.Nested { // else a script may not have declared the new name, which comes into the saga by a step on it
 			steps = steps[1:]
@@ -235,7 +235,7 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 
 // present tells whether a key is there, without counting that as an access.
 func present(t *saga.Tx, key []byte) bool {
-	v, _ := reply.Parse(t.Ask(t.Find("~exists"), engine.Unasked, key))
+	v, _ := reply.Parse(t.Ask(t.Find("~exists"), engine.InternalLookup, key))
 	return v.Int == 1
 }
 
@@ -253,7 +253,7 @@ func readCopy(t *saga.Tx, from []byte, db int, to []byte, look bool) (value copi
 	}
 	steps := t.Steps(2)
 	steps[0] = imageOf(t, from)
-	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.Unasked, to}, Key: 1}); !look {
+	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}); !look {
 		steps = steps[:1]
 	}
 	t.Do(steps)
@@ -389,9 +389,9 @@ func parseCopy(t *saga.Tx) (db int, replace, ok bool) {
 	db = t.DB
 	for i := 3; i < len(t.Args); i++ {
 		switch {
-		case engine.IsWord(t.Args[i], "REPLACE"):
+		case engine.IsKeyword(t.Args[i], "REPLACE"):
 			replace = true
-		case engine.IsWord(t.Args[i], "DB") && i+1 < len(t.Args):
+		case engine.IsKeyword(t.Args[i], "DB") && i+1 < len(t.Args):
 			i++
 			if db, ok = databaseArg(t, t.Args[i]); !ok {
 				return 0, false, false

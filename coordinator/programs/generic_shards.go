@@ -52,7 +52,7 @@ var dbsizeSpec = command.Spec{
 	ACL:        command.CatKeyspace,
 	Tips:       []string{"request_policy:all_shards", "response_policy:agg_sum"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 	Merge:      command.MergeSum,
 }
 
@@ -111,7 +111,7 @@ var flushdbSpec = command.Spec{
 	ACL:        command.CatKeyspace | command.CatDangerous,
 	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 	Merge:      command.MergeOK,
 	Args: []command.Arg{
 		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
@@ -137,7 +137,7 @@ var flushallSpec = command.Spec{
 	ACL:        command.CatKeyspace | command.CatDangerous,
 	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 	Merge:      command.MergeOK,
 	Args: []command.Arg{
 		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
@@ -155,7 +155,7 @@ var flushallSpec = command.Spec{
 // piece afterwards, so ASYNC and SYNC are one.
 func flush(step string) saga.Program {
 	return func(t *saga.Tx) {
-		if len(t.Args) > 2 || len(t.Args) == 2 && !engine.IsWord(t.Args[1], "ASYNC") && !engine.IsWord(t.Args[1], "SYNC") {
+		if len(t.Args) > 2 || len(t.Args) == 2 && !engine.IsKeyword(t.Args[1], "ASYNC") && !engine.IsKeyword(t.Args[1], "SYNC") {
 			t.Out.Error(reply.ErrSyntax)
 			return
 		}
@@ -221,7 +221,7 @@ var keysSpec = command.Spec{
 	ACL:        command.CatKeyspace | command.CatDangerous,
 	Tips:       []string{"request_policy:all_shards", "nondeterministic_output_order"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 	Merge:      command.MergeConcat,
 	Args: []command.Arg{
 		{Name: "pattern", Type: command.ArgPattern},
@@ -280,7 +280,7 @@ var randomkeySpec = command.Spec{
 	ACL:        command.CatKeyspace,
 	Tips:       []string{"request_policy:all_shards", "nondeterministic_output"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 // randomkey draws a shard by its share of the keys, then one of its keys. A
@@ -343,7 +343,7 @@ var scanSpec = command.Spec{
 	ACL:        command.CatKeyspace,
 	Tips:       []string{"nondeterministic_output", "request_policy:special"},
 	Route:      command.RouteBroadcast,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "cursor", Type: command.ArgInteger},
 		{Name: "pattern", Type: command.ArgPattern, Token: "MATCH", Optional: true},
@@ -447,7 +447,7 @@ func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
 	for i := 2; i < len(t.Args); i += 2 {
 		last := i+1 == len(t.Args)
 		switch {
-		case engine.IsWord(t.Args[i], "COUNT") && !last:
+		case engine.IsKeyword(t.Args[i], "COUNT") && !last:
 			if o.count, ok = num.ParseInt(t.Args[i+1]); !ok {
 				t.Out.Error(reply.ErrNotInteger)
 				return o, false
@@ -456,12 +456,12 @@ func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
 				t.Out.Error(reply.ErrSyntax)
 				return o, false
 			}
-		case engine.IsWord(t.Args[i], "MATCH") && !last:
+		case engine.IsKeyword(t.Args[i], "MATCH") && !last:
 			if o.pattern = t.Args[i+1]; glob.TooComplex(o.pattern) {
 				t.Out.Error(reply.ErrPatternTooComplex)
 				return o, false
 			}
-		case engine.IsWord(t.Args[i], "TYPE") && !last:
+		case engine.IsKeyword(t.Args[i], "TYPE") && !last:
 			o.kind = t.Args[i+1]
 		default:
 			t.Out.Error(reply.ErrSyntax)

@@ -80,10 +80,10 @@ func georadius(t *saga.Tx, step string, options int) {
 	into := []byte(nil)
 	for i := options; i+1 < len(t.Args); i++ {
 		switch arg := t.Args[i]; {
-		case engine.IsWord(arg, "STORE"), engine.IsWord(arg, "STOREDIST"):
+		case engine.IsKeyword(arg, "STORE"), engine.IsKeyword(arg, "STOREDIST"):
 			i++
 			into = t.Args[i] // the last one counts
-		case engine.IsWord(arg, "COUNT"):
+		case engine.IsKeyword(arg, "COUNT"):
 			i++
 		}
 	}

@@ -18,7 +18,7 @@ func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElemen
 	var distances []float64
 	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.Slice)), nil, []byte(step)}, args[2:]...)
 	for {
-		step := []saga.Step{{Cmd: t.Find(geo.Slice), Args: stepArgs, Key: 1}}
+		step := []saga.Step{{Cmd: t.Find(geo.ChunkStep), Args: stepArgs, Key: 1}}
 		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // so that no large buffer has to grow
 		answer := step[0].Reply
 		if answer[0] == '-' {
@@ -26,7 +26,7 @@ func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElemen
 			t.Out.Error(reply.Error(v.Bulk))
 			return nil, false
 		}
-		s := geo.ReadSliced(answer)
+		s := geo.ParseChunk(answer)
 		for rest := s.Found; len(rest) > 0; {
 			var v [3]reply.Value
 			for i := range v {

@@ -101,7 +101,7 @@ func unite(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
 			return nil, false
 		case v.Null():
 		case !hll.Valid(v.Bulk):
-			t.Out.Error(hyperloglog.ErrNoSketch)
+			t.Out.Error(hyperloglog.ErrNotSketch)
 			return nil, false
 		case union.Add(v.Bulk) != nil:
 			t.Out.Error(hyperloglog.ErrCorrupted)

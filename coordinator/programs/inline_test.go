@@ -53,7 +53,7 @@ func TestInlineIsUndoneByAPanic(t *testing.T) {
 func TestScriptsRespectLocks(t *testing.T) {
 	n := newLocalNode(t, 1)
 	n.do("SET from new")
-	n.env.Shards[0].Engine.Do(&engine.Task{
+	n.env.Shards[0].Engine.HandleTask(&engine.Task{
 		Saga: 1, Attempt: 1, Now: n.now, Kind: engine.TaskRun, First: true,
 		Work: engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "locked"}}}},
 	})

@@ -32,9 +32,9 @@ var (
 // readEnd reads argument i, or writes the error.
 func readEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
 	switch {
-	case engine.IsWord(t.Args[i], "LEFT"):
+	case engine.IsKeyword(t.Args[i], "LEFT"):
 		return leftEnd, true
-	case engine.IsWord(t.Args[i], "RIGHT"):
+	case engine.IsKeyword(t.Args[i], "RIGHT"):
 		return rightEnd, true
 	}
 	t.Out.Error(reply.ErrSyntax)

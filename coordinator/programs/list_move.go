@@ -101,8 +101,8 @@ func (m *listMove) try(t *saga.Tx) bool {
 		return m.rotate(t)
 	}
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.Unasked, src, m.from.index}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.Unasked, dst}, Key: 1} // is it a list?
+	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.InternalLookup, src, m.from.index}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // is it a list?
 	t.Do(steps)
 	outermost, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
@@ -165,8 +165,8 @@ func (m *listMove) many(t *saga.Tx, n int, replied func()) {
 		first, last = strconv.Itoa(-n), "-1"
 	}
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("lrange"), Args: [][]byte{engine.Unasked, src, []byte(first), []byte(last)}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.Unasked, dst}, Key: 1} // is it a list?
+	steps[0] = saga.Step{Cmd: t.Find("lrange"), Args: [][]byte{engine.InternalLookup, src, []byte(first), []byte(last)}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // is it a list?
 	t.Do(steps)
 	outermost, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)

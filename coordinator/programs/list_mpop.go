@@ -100,7 +100,7 @@ func (p *listPop) readCount(t *saga.Tx, opts [][]byte) bool {
 	if len(opts) == 0 {
 		return true
 	}
-	if len(opts) < 2 || !engine.IsWord(opts[0], "COUNT") {
+	if len(opts) < 2 || !engine.IsKeyword(opts[0], "COUNT") {
 		t.Out.Error(reply.ErrSyntax)
 		return false
 	}

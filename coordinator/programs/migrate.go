@@ -121,7 +121,7 @@ func (m *migration) parse() reply.Error {
 	args := m.t.Args
 	m.keys = args[3:4]
 	for i := 6; i < len(args); i++ {
-		is, more := func(arg string) bool { return engine.IsWord(args[i], arg) }, len(args)-1-i
+		is, more := func(arg string) bool { return engine.IsKeyword(args[i], arg) }, len(args)-1-i
 		switch {
 		case is("COPY"):
 			m.copy = true

@@ -32,7 +32,7 @@ func longRead(t *saga.Tx) {
 		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}
 		t.DoIn(&part, steps)
 		next = binary.LittleEndian.Uint64(steps[0].Reply)
-		t.Out.Raw(steps[0].Reply[engine.SliceHead:])
+		t.Out.Raw(steps[0].Reply[engine.SliceHeaderSize:])
 		args[2] = num.AppendInt(nil, int64(next))
 	}
 	t.Out.Errs += part.Errs

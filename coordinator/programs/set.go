@@ -43,14 +43,14 @@ var fewMembers, mostMembers = []byte("512"), []byte("16384")
 // error is written, if a key holds another type.
 func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	if t.Way().ByMessages() {
-		return askSets(t, set.Few, fewMembers, keys)
+		return askSets(t, set.SmallMembersStep, fewMembers, keys)
 	}
 	return askSets(t, "scard", nil, keys)
 }
 
 // openSets returns the sets at keys, which will all be read, or writes the error. Those that are not large have their members.
 func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
-	return askSets(t, set.Few, mostMembers, keys)
+	return askSets(t, set.SmallMembersStep, mostMembers, keys)
 }
 
 // readSets brings the members of sets that have none yet, all in one round if the sets are not large. total is their size.
@@ -142,10 +142,10 @@ func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.M
 	index := newMemberIndex(t, int(in.size))
 	index.addFrom(in.members)
 	r := members.Parse()
-	left := set.Build(make([]byte, 0, len(members)), r.Left)
+	left := set.NewBuilder(make([]byte, 0, len(members)), r.Left)
 	for r.Left > 0 {
 		member, encoded := r.Next()
-		if bucket, _ := index.find(in.members, member, encoded); (*bucket != 0) == (filter == set.Inter) {
+		if bucket, _ := index.find(in.members, member, encoded); (*bucket != 0) == (filter == set.InterStep) {
 			left.Add(encoded)
 		}
 	}
@@ -166,12 +166,12 @@ func storeMembers(t *saga.Tx, members set.Members) {
 	t.Out.Int(int64(n))
 	if t.Way().Long(n) {
 		to := slicedSet{t: t, key: t.Args[1]}
-		members.Slices(t.Env().Slices.Slice, sliceBytes, to.add)
+		members.EachChunk(t.Env().Slices.Slice, sliceBytes, to.add)
 		return
 	}
 	steps := t.Steps(1)
 	steps[0] = saga.Step{
-		Cmd: t.Find(set.Store), Args: [][]byte{nil, t.Args[1], members, []byte(t.Cmd.Name)}, Key: 1,
+		Cmd: t.Find(set.StoreStep), Args: [][]byte{nil, t.Args[1], members, []byte(t.Cmd.Name)}, Key: 1,
 	}
 	t.Finish(steps)
 }

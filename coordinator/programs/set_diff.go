@@ -100,7 +100,7 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 		if r := members.Parse(); r.Left == 0 {
 			break
 		}
-		members = others[i].filter(t, set.Diff, members)
+		members = others[i].filter(t, set.DiffStep, members)
 	}
 	return members, true
 }
@@ -110,16 +110,16 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 func subtractRead(t *saga.Tx, members set.Members, others []setInput) set.Members {
 	total := sizeOf(others)
 	readSets(t, others, total)
-	taken := set.Build(nil, total)
+	taken := set.NewBuilder(nil, total)
 	index := newMemberIndex(t, total)
 	for i := range others {
 		index.addAll(&taken, others[i].members)
 	}
 	r := members.Parse()
-	left := set.Build(nil, r.Left)
+	left := set.NewBuilder(nil, r.Left)
 	for r.Left > 0 {
 		member, encoded := r.Next()
-		if bucket, _ := index.find(taken.At(), member, encoded); *bucket == 0 {
+		if bucket, _ := index.find(taken.Bytes(), member, encoded); *bucket == 0 {
 			left.Add(encoded)
 		}
 	}

@@ -59,7 +59,7 @@ func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag ui
 func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 	for r := members.Parse(); r.Left > 0; {
 		member, encoded := r.Next()
-		base := b.At()
+		base := b.Bytes()
 		if bucket, tag := x.find(base, member, encoded); *bucket == 0 {
 			*bucket = tag<<offsetBits | uint64(len(base)+1)
 			b.Add(encoded)
@@ -87,7 +87,7 @@ func (x *memberIndex) addOthers(b *set.Builder, members set.Members) {
 	}
 	for r.Left > 0 {
 		member, encoded := r.Next()
-		if bucket, _ := x.find(b.At(), member, encoded); *bucket == 0 {
+		if bucket, _ := x.find(b.Bytes(), member, encoded); *bucket == 0 {
 			b.Add(encoded)
 		}
 	}

@@ -134,7 +134,7 @@ func parseIntercard(t *saga.Tx) (keys [][]byte, limit int64, ok bool) {
 	}
 	keys, rest := t.Args[2:2+n], t.Args[2+n:]
 	for ; len(rest) > 0; rest = rest[2:] {
-		if len(rest) == 1 || !engine.IsWord(rest[0], "LIMIT") {
+		if len(rest) == 1 || !engine.IsKeyword(rest[0], "LIMIT") {
 			t.Out.Error(reply.ErrSyntax)
 			return nil, 0, false
 		}
@@ -174,7 +174,7 @@ func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 		if r := members.Parse(); r.Left == 0 {
 			break
 		}
-		members = sets[i].filter(t, set.Inter, members)
+		members = sets[i].filter(t, set.InterStep, members)
 	}
 	return members
 }

@@ -34,8 +34,8 @@ var smoveSpec = command.Spec{
 func smove(t *saga.Tx) {
 	source, destination, member := t.Args[1], t.Args[2], t.Args[3]
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("sismember"), Args: [][]byte{engine.Unasked, source, member}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: [][]byte{engine.Unasked, destination}, Key: 1}
+	steps[0] = saga.Step{Cmd: t.Find("sismember"), Args: [][]byte{engine.InternalLookup, source, member}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: [][]byte{engine.InternalLookup, destination}, Key: 1}
 	t.Do(steps)
 	has, other := steps[0].Reply, steps[1].Reply
 	if !setReplied(t, has) {

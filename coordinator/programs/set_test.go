@@ -215,7 +215,7 @@ func TestLimitedCardOfLargeSets(t *testing.T) {
 // TestMemberIndex fills half of the places, as much as it ever does.
 func TestMemberIndex(t *testing.T) {
 	const n = 15 // in 32 places
-	x, b := newMemberIndex(&saga.Tx{Now: 1}, n), set.Build(nil, 2*n)
+	x, b := newMemberIndex(&saga.Tx{Now: 1}, n), set.NewBuilder(nil, 2*n)
 	all := fmt.Sprintf("*%d\r\n", n)
 	for i := range n {
 		all += fmt.Sprintf("$%d\r\n%s\r\n", i, strings.Repeat("x", i))

@@ -100,7 +100,7 @@ func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
 	if total <= sortedMost && writeSortedUnion(w, sets, total) {
 		return
 	}
-	found := set.Build(slices.Grow(w.Buf, len(sets[largest].members)), total)
+	found := set.NewBuilder(slices.Grow(w.Buf, len(sets[largest].members)), total)
 	index := newMemberIndex(t, total-most)
 	for i := range sets {
 		if i != largest {

@@ -23,11 +23,11 @@ func brief(t *saga.Tx, name string, args ...[]byte) []byte {
 func readSlices(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
 	for next, all := uint64(0), []byte("-1"); ; {
-		answer := brief(t, sort.Elements, nil, key, num.AppendInt(nil, int64(next)), most, zero, all, zero)
+		answer := brief(t, sort.ElementsStep, nil, key, num.AppendInt(nil, int64(next)), most, zero, all, zero)
 		if len(answer) == 0 {
 			return
 		}
-		part, elements := sort.ReadPart(answer)
+		part, elements := sort.ParseChunk(answer)
 		f(part.Elements, elements)
 		if next = part.Next; next == 0 {
 			return
@@ -39,15 +39,15 @@ var zero = []byte("0")
 
 // readSet returns the members of a set, of which there are n.
 func readSet(t *saga.Tx, key []byte, n int) set.Members {
-	all := set.Build(make([]byte, 0, n*memberBytes), n)
+	all := set.NewBuilder(make([]byte, 0, n*memberBytes), n)
 	readSlices(t, key, func(n int, members []byte) { all.AddAll(n, members) })
 	return all.End('*')
 }
 
 // filterSlices returns those of members that filter, a step of package set, leaves at the set.
 func filterSlices(t *saga.Tx, filter string, key []byte, members set.Members) set.Members {
-	left := set.Build(nil, members.Parse().Left)
-	members.Slices(t.Env().Slices.Slice, sliceBytes, func(slice set.Members) {
+	left := set.NewBuilder(nil, members.Parse().Left)
+	members.EachChunk(t.Env().Slices.Slice, sliceBytes, func(slice set.Members) {
 		r := set.Members(brief(t, filter, nil, key, slice)).Parse()
 		left.AddAll(r.Left, r.Rest())
 	})
@@ -57,12 +57,12 @@ func filterSlices(t *saga.Tx, filter string, key []byte, members set.Members) se
 // slices calls f with the members of the set, slice by slice. f keeps none of them.
 func (in *setInput) slices(t *saga.Tx, f func(set.Members)) {
 	if in.members != nil {
-		in.members.Slices(t.Env().Slices.Slice, sliceBytes, f)
+		in.members.EachChunk(t.Env().Slices.Slice, sliceBytes, f)
 		return
 	}
 	var slice []byte
 	readSlices(t, in.key, func(n int, members []byte) {
-		b := set.Build(slice[:0], n)
+		b := set.NewBuilder(slice[:0], n)
 		b.AddAll(n, members)
 		slice = b.End('*')
 		f(slice)
@@ -80,9 +80,9 @@ type slicedSet struct {
 func (s *slicedSet) add(members set.Members) {
 	var answer []byte
 	if s.begun {
-		answer = brief(s.t, set.Extend, nil, s.key, members)
+		answer = brief(s.t, set.ExtendStep, nil, s.key, members)
 	} else {
-		answer = brief(s.t, set.Store, nil, s.key, members, []byte(s.t.Cmd.Name))
+		answer = brief(s.t, set.StoreStep, nil, s.key, members, []byte(s.t.Cmd.Name))
 	}
 	v, _ := reply.Parse(answer)
 	s.begun, s.size = true, v.Int

@@ -98,7 +98,7 @@ func (s *sorting) load() bool {
 	arg := func(n int64) []byte { return num.AppendInt(nil, n) }
 	for next := int64(0); ; {
 		step := []saga.Step{{
-			Cmd: t.Find(sort.Elements), Key: 1,
+			Cmd: t.Find(sort.ElementsStep), Key: 1,
 			Args: [][]byte{nil, t.Args[1], arg(next), arg(int64(min(most, sortPart))), arg(skip), arg(count), arg(down)},
 		}}
 		t.DoIn(&s.elements, step)
@@ -109,7 +109,7 @@ func (s *sorting) load() bool {
 		if !setReplied(t, answer) {
 			return false
 		}
-		part, elements := sort.ReadPart(answer)
+		part, elements := sort.ParseChunk(answer)
 		at := step[0].Offset() + len(answer) - len(elements)
 		s.at = slices.Grow(s.at, part.Elements)
 		for range part.Elements {
@@ -247,13 +247,13 @@ func (o *sortStore) add(text, _ []byte) {
 
 func (o *sortStore) end() {
 	o.t.Out.Int(int64(o.n))
-	first := saga.Step{Cmd: o.t.Find(list.Store), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1}
+	first := saga.Step{Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1}
 	if len(o.parts) == 1 {
 		o.t.Finish([]saga.Step{first})
 		return
 	}
 	o.t.Do([]saga.Step{first})
 	for _, part := range o.parts[1:] {
-		o.t.Ask(o.t.Find(list.Extend), nil, o.key, part)
+		o.t.Ask(o.t.Find(list.ExtendStep), nil, o.key, part)
 	}
 }

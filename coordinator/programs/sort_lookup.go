@@ -74,7 +74,7 @@ func (s *sorting) look(looks []*lookup, n int, element func(i int) int) {
 		s.charge(n*l.each(), n*patternBytes)
 		name := "~get"
 		if l.fields != nil {
-			name = hash.Fields
+			name = hash.FieldsStep
 		}
 		b := newBatch(s.t, name, n, size, l.fields...)
 		for j := range n {

@@ -86,13 +86,13 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	for i := 2; i < len(t.Args); i++ {
 		arg, left := t.Args[i], len(t.Args)-i-1
 		switch {
-		case engine.IsWord(arg, "ASC"):
+		case engine.IsKeyword(arg, "ASC"):
 			q.desc = false
-		case engine.IsWord(arg, "DESC"):
+		case engine.IsKeyword(arg, "DESC"):
 			q.desc = true
-		case engine.IsWord(arg, "ALPHA"):
+		case engine.IsKeyword(arg, "ALPHA"):
 			q.alpha = true
-		case engine.IsWord(arg, "LIMIT") && left >= 2:
+		case engine.IsKeyword(arg, "LIMIT") && left >= 2:
 			if q.skip, ok = num.ParseInt(t.Args[i+1]); ok {
 				q.count, ok = num.ParseInt(t.Args[i+2])
 			}
@@ -101,10 +101,10 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 				return q, false
 			}
 			i += 2
-		case engine.IsWord(arg, "STORE") && left >= 1 && !readOnly:
+		case engine.IsKeyword(arg, "STORE") && left >= 1 && !readOnly:
 			q.store = t.Args[i+1]
 			i++
-		case engine.IsWord(arg, "BY") && left >= 1:
+		case engine.IsKeyword(arg, "BY") && left >= 1:
 			by := readPattern(t.Args[i+1])
 			if by.kind == patternKeys && restricted {
 				t.Out.Error("ERR BY" + errSortDenied)
@@ -112,7 +112,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			}
 			q.by, q.unsorted = &by, q.unsorted || by.kind != patternKeys
 			i++
-		case engine.IsWord(arg, "GET") && left >= 1:
+		case engine.IsKeyword(arg, "GET") && left >= 1:
 			if restricted {
 				t.Out.Error("ERR GET" + errSortDenied)
 				return q, false
@@ -192,7 +192,7 @@ func looksUp(args [][]byte) bool {
 // storesNothing tells whether a SORT only reads.
 func storesNothing(args [][]byte) bool {
 	for _, arg := range args[2:] {
-		if engine.IsWord(arg, "STORE") {
+		if engine.IsKeyword(arg, "STORE") {
 			return false
 		}
 	}

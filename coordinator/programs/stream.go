@@ -71,10 +71,10 @@ var xreadgroupSpec = command.Spec{
 // onlyLooks tells whether an XREAD does not wait.
 func onlyLooks(args [][]byte) bool {
 	for _, arg := range args[1:] {
-		if engine.IsWord(arg, "STREAMS") {
+		if engine.IsKeyword(arg, "STREAMS") {
 			return true
 		}
-		if engine.IsWord(arg, "BLOCK") {
+		if engine.IsKeyword(arg, "BLOCK") {
 			return false
 		}
 	}

@@ -59,24 +59,24 @@ func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
 	for i := 1; i < len(t.Args); i++ {
 		arg, rest := t.Args[i], t.Args[i+1:]
 		switch ok = true; {
-		case len(rest) > 0 && engine.IsWord(arg, "BLOCK"):
+		case len(rest) > 0 && engine.IsKeyword(arg, "BLOCK"):
 			i++
 			ok = r.readTimeout(t, rest[0])
-		case len(rest) > 0 && engine.IsWord(arg, "COUNT"):
+		case len(rest) > 0 && engine.IsKeyword(arg, "COUNT"):
 			i++
 			if r.count, ok = num.ParseInt(rest[0]); !ok {
 				t.Out.Error(reply.ErrNotInteger)
 			}
 			r.count = max(r.count, 0)
-		case len(rest) > 0 && engine.IsWord(arg, "STREAMS"):
+		case len(rest) > 0 && engine.IsKeyword(arg, "STREAMS"):
 			return r.readKeys(t, rest, grouped, noAck)
-		case len(rest) > 1 && engine.IsWord(arg, "GROUP"):
+		case len(rest) > 1 && engine.IsKeyword(arg, "GROUP"):
 			i += 2
 			if r.group = rest[:2:2]; !grouped {
 				t.Out.Error(errGroupOnly)
 				return false
 			}
-		case engine.IsWord(arg, "NOACK"):
+		case engine.IsKeyword(arg, "NOACK"):
 			if noAck = t.Args[i : i+1]; !grouped {
 				t.Out.Error(errNoAckOnly)
 				return false
@@ -235,7 +235,7 @@ func (r *streamRead) now(t *saga.Tx) bool {
 	if some == 0 {
 		return false
 	}
-	stream.WriteRead(t.Out, some)
+	stream.WriteReadHeader(t.Out, some)
 	for i := range steps {
 		if answer := steps[i].Reply; len(answer) > 0 {
 			stream.WriteKey(t.Out, r.keys[i])
@@ -279,7 +279,7 @@ func arrayLen(array []byte) int64 {
 // one is now for a single stream, whose entries go to the client's output at once.
 func (r *streamRead) one(t *saga.Tx, name string) bool {
 	start := len(t.Out.Buf)
-	stream.WriteRead(t.Out, 1)
+	stream.WriteReadHeader(t.Out, 1)
 	stream.WriteKey(t.Out, r.keys[0])
 	head := len(t.Out.Buf)
 	steps := t.Steps(1)
@@ -327,7 +327,7 @@ func (r *streamRead) wait(t *saga.Tx) {
 		}
 	}
 	waitFor(t, r.keys, &saga.Blocked{
-		Waiter: &engine.Waiter{Kind: keyspace.Stream, Ends: r.group != nil, Serve: t.Find("~xserve"), Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
+		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"), Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
 			return own.args(key, behind[string(key)], own.count)
 		}},
 		Timeout: r.timeout, Args: again,

@@ -121,7 +121,7 @@ func msetnx(t *saga.Tx) {
 	steps := t.Steps(len(t.Args) / 2)
 	for i := range steps {
 		s := &steps[i]
-		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.Unasked, t.Args[2*i+1]}, 1
+		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.InternalLookup, t.Args[2*i+1]}, 1
 	}
 	if t.Do(steps); saga.SumReplies(steps) > 0 {
 		t.Out.Int(0)
@@ -171,7 +171,7 @@ func lcs(t *saga.Tx) {
 		return
 	}
 	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
-		t.Way().Long(l.Work())
+		t.Way().Long(l.Cost())
 		l.Write(t.Out)
 	}
 }

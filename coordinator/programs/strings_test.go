@@ -208,17 +208,17 @@ func BenchmarkTenKeys(b *testing.B) {
 // By messages a result is stored after its program has ended, when others may have taken the memory that the program gave back.
 func TestBitopKeepsItsResult(t *testing.T) {
 	n := newLocalNode(t, 8)
-	text := strings.Repeat("a", 2*data.LeastExtent+5)
+	text := strings.Repeat("a", 2*data.MinExtentSize+5)
 	n.do("SET a " + text)
-	n.do("SET b " + strings.Repeat("b", data.LeastExtent+1))
+	n.do("SET b " + strings.Repeat("b", data.MinExtentSize+1))
 	n.meanwhile = func() {
 		other := data.NewExtent(len(text))
-		copy(other.Room(), "another client's value")
+		copy(other.Bytes(), "another client's value")
 		other.Release()
 	}
 	for i, c := range []struct{ op, both, rest string }{{"OR", "c", "a"}, {"AND", "`", "\x00"}, {"XOR", "\x03", "a"}} {
 		n.byMessages(engine.SagaID(i+1), bytes.Fields([]byte("BITOP "+c.op+" c b a")))
-		if got := n.do("GET c"); !strings.HasSuffix(got, " "+strings.Repeat(c.both, data.LeastExtent+1)+strings.Repeat(c.rest, data.LeastExtent+4)) {
+		if got := n.do("GET c"); !strings.HasSuffix(got, " "+strings.Repeat(c.both, data.MinExtentSize+1)+strings.Repeat(c.rest, data.MinExtentSize+4)) {
 			t.Errorf("%s: %.40q", c.op, got)
 		}
 	}

@@ -30,7 +30,7 @@ type courier struct {
 
 func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
-	if len(o.Prepare) > 0 {
+	if len(o.Participants) > 0 {
 		kind = "prepare"
 	}
 	for _, w := range o.Work {
@@ -47,13 +47,13 @@ func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationI
 func (d *courier) Self() directory.IncarnationID { return 1 }
 
 // Do implements participant.Host.
-func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.Do(t) }
+func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask(t) }
 
 // Prefetch implements participant.Host.
 func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // Tell implements participant.Host.
-func (d *courier) Tell(a *engine.SagaResponse) { d.Answer(a) }
+func (d *courier) Tell(a *engine.SagaResponse) { d.Respond(a) }
 
 // Ask implements participant.Host.
 func (d *courier) Ask(directory.IncarnationID, *engine.SagaRequest) { panic("nobody is to be asked") }
@@ -72,9 +72,9 @@ func (d *courier) Missing() bool { return false }
 // Log implements participant.Host.
 func (d *courier) Log() *changelog.Log { return nil }
 
-func (d *courier) Answer(a *engine.SagaResponse) { d.answers = append(d.answers, a.Own()) }
-func (d *courier) Post(func())                   { panic("nothing is to be posted") }
-func (d *courier) Blocked(*saga.Blocked)         { panic("nobody is to be blocked") }
+func (d *courier) Respond(a *engine.SagaResponse) { d.answers = append(d.answers, a.Clone()) }
+func (d *courier) Post(func())                    { panic("nothing is to be posted") }
+func (d *courier) Blocked(*saga.Blocked)          { panic("nobody is to be blocked") }
 func (d *courier) Reply(out *reply.Writer, _ []func()) {
 	d.kinds = append(d.kinds, "reply")
 	d.reply = flat(out)
@@ -86,7 +86,7 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 	d := &courier{n: n}
 	d.participants = participant.New(d, 0, saga.IncarnationOf)
 	for i, h := range n.env.Shards {
-		h.Engine.Join(i, d)
+		h.Engine.SetCoordinators(i, d)
 	}
 	if n.env.NewWorkspace == nil {
 		n.env.NewWorkspace = func() *engine.Engine {
@@ -111,7 +111,7 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 		n.t.Fatalf("%s has not ended", args)
 	}
 	for i, h := range n.env.Shards {
-		if h.Engine.Sagas() != 0 || h.Engine.AnyLocked() {
+		if h.Engine.SagaCount() != 0 || h.Engine.AnyLocked() {
 			n.t.Fatalf("%s: something is left at shard %d", args, i)
 		}
 	}

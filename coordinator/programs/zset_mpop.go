@@ -91,9 +91,9 @@ func parseZmpop(t *saga.Tx, at int) (p zsetPop, ok bool) {
 	p = zsetPop{step: "~zmpop", keys: t.Args[first : first+int(n)], count: []byte("1")}
 	rest := t.Args[first+int(n):]
 	switch {
-	case engine.IsWord(rest[0], zset.MinArg):
+	case engine.IsKeyword(rest[0], zset.MinArg):
 		p.end = zset.MinArg
-	case engine.IsWord(rest[0], zset.MaxArg):
+	case engine.IsKeyword(rest[0], zset.MaxArg):
 		p.end = zset.MaxArg
 	default:
 		t.Out.Error(reply.ErrSyntax)
@@ -102,7 +102,7 @@ func parseZmpop(t *saga.Tx, at int) (p zsetPop, ok bool) {
 	if len(rest) == 1 {
 		return p, true
 	}
-	if len(rest) < 3 || !engine.IsWord(rest[1], "COUNT") {
+	if len(rest) < 3 || !engine.IsKeyword(rest[1], "COUNT") {
 		t.Out.Error(reply.ErrSyntax)
 		return p, false
 	}

@@ -106,7 +106,7 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
 	combines := q.op != zsetDiff && !q.card
 	switch {
-	case combines && len(args) > len(q.inputs) && engine.IsWord(args[0], "WEIGHTS"):
+	case combines && len(args) > len(q.inputs) && engine.IsKeyword(args[0], "WEIGHTS"):
 		for i := range q.inputs {
 			var ok bool
 			if q.inputs[i].weight, ok = num.ParseFloat(args[1+i]); !ok {
@@ -114,16 +114,16 @@ func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
 			}
 		}
 		return 1 + len(q.inputs), ""
-	case combines && len(args) > 1 && engine.IsWord(args[0], "AGGREGATE"):
+	case combines && len(args) > 1 && engine.IsKeyword(args[0], "AGGREGATE"):
 		q.aggregate = zsetAggregate(args[1])
 		if q.aggregate == nil {
 			return 0, reply.ErrSyntax
 		}
 		return 2, ""
-	case !q.stores() && !q.card && engine.IsWord(args[0], "WITHSCORES"):
+	case !q.stores() && !q.card && engine.IsKeyword(args[0], "WITHSCORES"):
 		q.withScores = true
 		return 1, ""
-	case q.card && len(args) > 1 && engine.IsWord(args[0], "LIMIT"):
+	case q.card && len(args) > 1 && engine.IsKeyword(args[0], "LIMIT"):
 		var ok bool
 		if q.limit, ok = num.ParseInt(args[1]); !ok || q.limit < 0 {
 			return 0, errLimitBelow
@@ -135,11 +135,11 @@ func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
 
 func zsetAggregate(arg []byte) func(a, b float64) float64 {
 	switch {
-	case engine.IsWord(arg, "SUM"):
+	case engine.IsKeyword(arg, "SUM"):
 		return zsetSum
-	case engine.IsWord(arg, "MIN"):
+	case engine.IsKeyword(arg, "MIN"):
 		return zsetMin
-	case engine.IsWord(arg, "MAX"):
+	case engine.IsKeyword(arg, "MAX"):
 		return zsetMax
 	}
 	return nil

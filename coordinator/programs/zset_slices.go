@@ -12,9 +12,9 @@ import (
 
 // readZset appends n elements of a sorted set to dst, from a rank on.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
-	all := set.Build(make([]byte, 0, n*entryBytes), 2*n)
+	all := set.NewBuilder(make([]byte, 0, n*entryBytes), 2*n)
 	for most := num.AppendInt(nil, int64(t.Env().Slices.Slice)); all.Len < 2*n; {
-		got, entries := zset.ReadPart(brief(t, zset.Part, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), most))
+		got, entries := zset.ParseChunk(brief(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), most))
 		all.AddAll(2*got, entries)
 	}
 	return all.End('*')
@@ -54,7 +54,7 @@ func storeZsetSlices(t *saga.Tx, key []byte, event string, elements []zsetElemen
 			brief(t, "~zstore", zsetArgs(slice, nil, key, []byte(event))...)
 			return
 		}
-		brief(t, zset.Extend, zsetArgs(slice, nil, key)...)
+		brief(t, zset.ExtendStep, zsetArgs(slice, nil, key)...)
 	})
 }
 
@@ -74,7 +74,7 @@ func eachSlice(t *saga.Tx, elements []zsetElement, f func(first int, slice []zse
 // chosenEntries returns what ZRANGESTORE selects in its source: an error or elements.
 func chosenEntries(t *saga.Tx) []byte {
 	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.Most))}, t.Args[3:]...)
-	answer := t.Ask(t.Find(zset.Chosen), args...)
+	answer := t.Ask(t.Find(zset.SelectSmallStep), args...)
 	v, rest := reply.Parse(answer)
 	if v.Len != 2 || rest[0] != ':' {
 		return answer

@@ -60,7 +60,7 @@ func (c *Coordinator) take(i int, a *engine.SagaResponse) {
 	case engine.ResponseAborted:
 		c.abortedAt(l)
 	case engine.ResponseCommitted:
-		c.committedAt(l, a.Kept)
+		c.committedAt(l, a.OutcomeRetained)
 	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned:
 		c.missed(l, a.Kind)
 	}
@@ -136,7 +136,7 @@ func (c *Coordinator) RetainOutcome() {
 		func() {
 			defer func() { _ = recover() }()
 			o := c.head(engine.RequestCommit)
-			o.Keep = true
+			o.RetainOutcome = true
 			c.port.SendRequest(c.links[i].to, c.links[i].incarnation, o)
 		}()
 	}

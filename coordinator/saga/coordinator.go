@@ -301,7 +301,7 @@ func (c *Coordinator) release() {
 	for i := range c.links {
 		l := &c.links[i]
 		o := c.head(engine.RequestCommit)
-		o.Quiet = true
+		o.NoResponse = true
 		c.port.SendRequest(l.to, l.incarnation, o)
 	}
 	c.phase.to(ended)

@@ -6,7 +6,7 @@ import (
 )
 
 // identified tells whether shards need to know who sends the call, see engine.Client.
-func (c *Call) identified() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.Untouched }
+func (c *Call) identified() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch }
 
 // clientOf returns what the shard of a step is to know of the client. Steps of a command that writes may read, too, but
 // the client keeps nothing of that. A script's declared keys count as read if it has read any, see remember.
@@ -16,7 +16,7 @@ func (t *Tx) clientOf(s *Step) engine.Client {
 	}
 	who := t.Call.Client
 	if s.Each != nil {
-		return engine.Client{Untouched: who.Untouched}
+		return engine.Client{NoTouch: who.NoTouch}
 	}
 	direct := t.Cmd.Flags&command.Internal != 0 && s.Cmd.Flags&command.Internal == 0 // in a transaction
 	if t.Cmd.ACL&command.CatScripting != 0 {
@@ -41,7 +41,7 @@ func (t *Tx) remember(keys [][]byte) {
 	}
 	look, steps := t.Find(rememberName), make([]Step, len(keys))
 	for i, key := range keys {
-		steps[i] = Step{Cmd: look, Args: [][]byte{engine.Unasked, key}, Key: 1}
+		steps[i] = Step{Cmd: look, Args: [][]byte{engine.InternalLookup, key}, Key: 1}
 	}
 	t.Do(steps)
 }

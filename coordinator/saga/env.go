@@ -47,7 +47,7 @@ type Env struct {
 
 	Pulse Pulse
 	// Tally counts the keys of this node's shards; nil: they are not counted.
-	Tally *engine.Tally
+	Tally *engine.KeyCounter
 	// Memory keeps the node within its maxmemory.
 	Memory *shard.Memory
 	// KeyCounters keeps the counters of the shards that this node has closed.
@@ -136,7 +136,7 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
 	e.Topology.Reset(directory.SingleNode(slots))
-	e.Memory.Serve(shards)
+	e.Memory.SetShards(shards)
 }
 
 // scriptSeed returns the seed of a script's math.random. Each script gets another one and, as in

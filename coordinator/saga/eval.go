@@ -368,7 +368,7 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 		}
 	}
 	switch {
-	case !info.AdmitsArity(len(args)):
+	case !info.AcceptsArgCount(len(args)):
 		return info, errScriptArity
 	case info.Flags&command.NoScript != 0 && !(info.Flags&command.Debugging != 0 && c.t.env.ScriptsDebug.Load()):
 		return info, errScriptDenied

@@ -68,7 +68,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
 		if call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs; r.tooLarge {
-			call.Out.Error(call.Allowance.Refusal())
+			call.Out.Error(call.Allowance.LimitError())
 		}
 		return r.tooLarge
 	}
@@ -117,7 +117,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		r.have.each(func(i int) {
 			e := r.env.Shards[i].Engine
 			e.KS.Rollback(&r.journals[i])
-			r.recording.events = e.TakeEvents(r.recording.events[:0]) // of nothing that has happened
+			r.recording.events = e.DrainEvents(r.recording.events[:0]) // of nothing that has happened
 		})
 		switch p := recover(); p.(type) {
 		case nil, escalate:
@@ -133,7 +133,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	checkLimit(call.Out)
 	call.Out.EndLimit()
 	if r.happened = true; r.journaling {
-		r.have.each(func(i int) { r.env.Shards[i].Engine.KS.Forget(&r.journals[i]) })
+		r.have.each(func(i int) { r.env.Shards[i].Engine.KS.Commit(&r.journals[i]) })
 	}
 	r.record(call.Out)
 	if len(call.Queue) > 0 { // who waits for several keys is served from the one that was ready first
@@ -184,10 +184,10 @@ func (r *Runner) unlockShards() {
 	r.have.each(func(i int) { // all of them before another goroutine owns one
 		e := r.env.Shards[i].Engine
 		c.copies = e.DrainInvalidations(c.copies)
-		e.Settle()
+		e.Flush()
 	})
 	if len(c.copies) > 0 {
-		r.env.Tracking.Tell(c.copies)
+		r.env.Tracking.Invalidate(c.copies)
 		clear(c.copies)
 		c.copies = c.copies[:0]
 	}
@@ -222,7 +222,7 @@ func (r *Runner) unready(now int64) bool {
 	}
 	for i := range r.keys {
 		k := &r.keys[i]
-		if r.env.Shards[k.shard].Engine.Stops(k.db, k.name, now, !r.journaling) {
+		if r.env.Shards[k.shard].Engine.MustWait(k.db, k.name, now, !r.journaling) {
 			return true
 		}
 	}
@@ -281,7 +281,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 		r.stepEach(t, e, s, w)
 		return e
 	}
-	if s.Key > 0 && e.Stops(t.DB, s.Args[s.Key], t.Now, !r.journaling) || s.Key == 0 && !r.whole.has(at) && e.AnyLocked() {
+	if s.Key > 0 && e.MustWait(t.DB, s.Args[s.Key], t.Now, !r.journaling) || s.Key == 0 && !r.whole.has(at) && e.AnyLocked() {
 		panic(escalate{})
 	}
 	if s.Wait != nil {
@@ -290,7 +290,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 		e.Wait(&k, s.Wait)
 		return e
 	}
-	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s), Most: r.env.Slices.Most}
+	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s), MaxElements: r.env.Slices.Most}
 	if r.journaling {
 		e.Step(&r.request, &r.journals[at])
 	} else {

@@ -35,7 +35,7 @@ func checkLimit(w *reply.Writer) {
 // copiesData reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply limit,
 // because it is no larger than the data. BITOP of thirty large bitmaps is an example.
 func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
-	if w != &t.scratch && w.Lent == nil || t.Call.Allowance == engine.Probation {
+	if w != &t.scratch && w.Borrowed == nil || t.Call.Allowance == engine.Probation {
 		return false
 	}
 	seen := make(map[string]bool, len(steps))
@@ -59,7 +59,7 @@ func (c *Coordinator) mayExceedLimit() bool {
 
 // allowance returns the allowance for the current round. Rounds are examined for an exemption only after one has
 // exceeded the limit, because that is rare and the examination allocates.
-func (c *Coordinator) allowance() engine.Allowance {
+func (c *Coordinator) allowance() engine.LimitClass {
 	if c.largeInput && c.mayExceedLimit() {
 		return engine.Unlimited
 	}
@@ -78,7 +78,7 @@ func (c *Coordinator) exceeded() {
 }
 
 // failTooLarge aborts the saga without retrying it.
-func (c *Coordinator) failTooLarge() { c.failure, c.over = c.call.Allowance.Refusal(), true }
+func (c *Coordinator) failTooLarge() { c.failure, c.over = c.call.Allowance.LimitError(), true }
 
 // noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,
 // because those steps may have caused the failure. The calls of a group keep the mark when they run separately.

@@ -19,7 +19,7 @@ func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
 	}
 	var k keyspace.Key
 	from.Key(&k, r.DB, r.Args[r.Key])
-	image, expiry, ok := keyspace.AppendSmall(nil, from, &k, MaxWorkspaceValue)
+	image, expiry, ok := keyspace.AppendSmallImage(nil, from, &k, MaxWorkspaceValue)
 	if !ok || expiry != 0 && expiry < max(r.Now, from.Now())+workspaceMargin {
 		return false
 	}
@@ -28,9 +28,9 @@ func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
 	d.inside = true
 	if ks := d.engine.KS; len(image) > 0 {
 		ks.Key(&k, r.DB, r.Args[r.Key])
-		ks.Record(&d.journal)
+		ks.SetJournal(&d.journal)
 		ks.PutImage(&k, makers, image, expiry)
-		ks.Record(nil)
+		ks.SetJournal(nil)
 	}
 	start := len(r.Out.Buf)
 	r.Out.Limit(e.Config.Load().ReplyLimit(engine.Normal))

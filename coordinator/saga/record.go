@@ -10,11 +10,11 @@ import (
 // recording collects what an inline call does for the node's log. Its changes on all of its shards
 // are one record.
 type recording struct {
-	after  uint64             // the position that its reply depends on, see reply.Writer.After
-	events engine.Events      // in their order, to be sent once the record is in the log
-	copies []engine.Change    // of which clients have copies
-	shards []*changelog.Shard // scratch
-	feeds  []*feed.Shard      // scratch
+	after  uint64                // the position that its reply depends on, see reply.Writer.After
+	events engine.Events         // in their order, to be sent once the record is in the log
+	copies []engine.Invalidation // of which clients have copies
+	shards []*changelog.Shard    // scratch
+	feeds  []*feed.Shard         // scratch
 }
 
 func (c *recording) begin() { c.after, c.events = 0, c.events[:0] }
@@ -24,7 +24,7 @@ func (c *recording) did(e *engine.Engine, w *reply.Writer) {
 	if e.Changelog() != nil {
 		c.after = max(c.after, w.After)
 	}
-	c.events = e.TakeEvents(c.events)
+	c.events = e.DrainEvents(c.events)
 }
 
 func (c *recording) answer(out *reply.Writer) { out.After = max(out.After, c.after) }
@@ -43,14 +43,14 @@ func (r *Runner) record(out *reply.Writer) {
 		}
 	})
 	if len(c.shards) > 0 {
-		c.after = max(c.after, changelog.Together(c.shards))
+		c.after = max(c.after, changelog.AppendCombined(c.shards))
 		c.answer(out)
 	}
 	if len(c.feeds) > 0 {
-		feed.Together(c.feeds)
+		feed.FlushCombined(c.feeds)
 	}
 	if len(c.events) > 0 {
-		r.env.Shards[0].Engine.Tell(c.events)
+		r.env.Shards[0].Engine.PublishEvents(c.events)
 	}
 }
 

@@ -117,13 +117,13 @@ func (c *Coordinator) sendRun(i int, vote bool) {
 // part returns the order with a participant's part of the round.
 func (c *Coordinator) part(i int, vote bool) *engine.SagaRequest {
 	o, l := c.head(engine.RequestRun), &c.links[i]
-	o.Round, o.Proto, o.Shares, o.Mute = l.round, reply.RESP2, c.shares, c.to == nil
-	if o.Allowance = c.allowance(); c.to != nil {
+	o.Round, o.Proto, o.ReadOnly, o.DiscardReplies = l.round, reply.RESP2, c.shares, c.to == nil
+	if o.Limits = c.allowance(); c.to != nil {
 		o.Proto = c.to.Proto
 	}
 	if vote {
 		for j := range c.links {
-			o.Prepare = append(o.Prepare, c.links[j].incarnation)
+			o.Participants = append(o.Participants, c.links[j].incarnation)
 		}
 	}
 	if len(c.work) != c.env.Slots.Shards() {
@@ -255,7 +255,7 @@ func (c *Coordinator) head(kind engine.RequestKind) *engine.SagaRequest {
 	o := &c.request
 	*o = engine.SagaRequest{
 		Kind: kind, Saga: c.id, Attempt: c.attempt, Era: era, Now: c.call.Now,
-		Work: o.Work[:0], Prepare: o.Prepare[:0],
+		Work: o.Work[:0], Participants: o.Participants[:0],
 	}
 	return o
 }
@@ -263,8 +263,8 @@ func (c *Coordinator) head(kind engine.RequestKind) *engine.SagaRequest {
 // sendEnd tells a participant how the saga ends.
 func (c *Coordinator) sendEnd(i int, kind engine.RequestKind) {
 	o := c.head(kind)
-	o.Again = kind == engine.RequestAbort && c.failure == ""
-	o.Keep = kind == engine.RequestCommit && c.kept
+	o.WillRetry = kind == engine.RequestAbort && c.failure == ""
+	o.RetainOutcome = kind == engine.RequestCommit && c.kept
 	c.dispatch(i, o)
 }
 

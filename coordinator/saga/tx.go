@@ -108,14 +108,14 @@ type Call struct {
 	// another type than it waits for.
 	Waited bool
 	// Allowance is engine.Probation if the call was in flight at a node that failed.
-	Allowance engine.Allowance
+	Allowance engine.LimitClass
 }
 
 // concerns tells whether a command over all shards includes this one. Clients of a Redis Cluster
 // send such a command to every node. A write then includes shards on their way to this node
 // too, so that it misses none that moves meanwhile.
 func (c *Call) concerns(cmd *command.Info, shard int) bool {
-	if c.Node == nil || !cmd.OfNode {
+	if c.Node == nil || !cmd.NodeScoped {
 		return true
 	}
 	p := &c.Node.Assignments[shard]

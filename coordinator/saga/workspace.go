@@ -80,7 +80,7 @@ func (e *Env) openWorkspace(now int64) *workspace {
 	}
 	if d == nil {
 		d = &workspace{engine: e.NewWorkspace()}
-		d.engine.KS.Arena.Keeps = true
+		d.engine.KS.Arena.RetainPages = true
 	}
 	d.engine.SetConfig(e.Config.Load())
 	return d
@@ -113,7 +113,7 @@ func (e *Env) closeWorkspace(d *workspace) {
 
 // inWorkspace tells whether a command has the same result in a workspace as later at its shard.
 func inWorkspace(info *command.Info) bool {
-	return info.KeyPos > 0 && info.Flags&(command.Blocking|command.Varies) == 0
+	return info.KeyPos > 0 && info.Flags&(command.Blocking|command.Nondeterministic) == 0
 }
 
 // add adds a name, whose memory it keeps.
@@ -169,7 +169,7 @@ func (s *Step) beside(t *Tx) bool {
 // suits tells whether a step can run in a workspace that has its key.
 func (s *Step) suits(t *Tx) bool {
 	return s.beside(t) && t.env.inWorkspace[s.Cmd.ID] && !t.remembers(s) &&
-		!command.NamesTime(s.Cmd.Args, s.Args) // else the key may expire between the workspace's time and the shard's
+		!command.HasAbsoluteTime(s.Cmd.Args, s.Args) // else the key may expire between the workspace's time and the shard's
 }
 
 // can tells whether the steps can run in the workspace.

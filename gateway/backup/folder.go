@@ -94,7 +94,7 @@ func (f *Folder) Add(cluster string, began time.Time, file io.Reader) (Entry, er
 		sum := sha256.New()
 		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{
 			Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
-			Take: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
+			Emit: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
 		})
 		if err == nil {
 			e.Keys, e.Bytes, e.SHA256 = int64(read.Keys), read.Bytes, hex.EncodeToString(sum.Sum(nil))

@@ -150,7 +150,7 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 // DraftUsers returns the users that a node obeys, and a draft of the next ones.
 func DraftUsers(srv *session.Server) (*acl.Users, *acl.Draft) {
 	l := srv.Limits.Load()
-	return l.Users, l.Users.Draft(acl.Grammar{Table: srv.Table, AllChannels: l.AllChannels})
+	return l.Users, l.Users.Draft(acl.RuleContext{Table: srv.Table, AllChannels: l.AllChannels})
 }
 
 // aclSave writes the aclfile of every node that has one, as any of them may found the next cluster.

@@ -167,7 +167,7 @@ var aclLogSpec = command.Spec{
 	Arity:      -2,
 	Flags:      aclFlags | command.Admin,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "operation", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "count", Type: command.ArgInteger},

@@ -44,7 +44,7 @@ var clientListSpec = command.Spec{
 	ACL:        command.CatConnection,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "normal_master_replica_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true, Args: []command.Arg{
 			{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},

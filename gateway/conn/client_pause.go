@@ -19,7 +19,7 @@ var clientPauseSpec = command.Spec{
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "timeout", Type: command.ArgInteger},
 		{Name: "mode", Type: command.ArgOneOf, Since: "6.2.0", Optional: true, Args: []command.Arg{
@@ -43,7 +43,7 @@ var clientUnpauseSpec = command.Spec{
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 const errPauseMode reply.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"

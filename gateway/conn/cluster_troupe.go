@@ -440,7 +440,7 @@ func statusAlone(t *saga.Tx) {
 	node.Keys, node.Since, node.Heard = 0, s.Server.Started.UnixMilli(), t.Call.Now
 	for i := range steps {
 		var f admin.Stats
-		f.Add(steps[i].Reply)
+		f.AddReply(steps[i].Reply)
 		keys := int64(0)
 		for _, db := range f.DBs {
 			keys += db.Keys

@@ -191,7 +191,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 	}
 	if sameWord(args[1], packedThreshold) {
 		n, _ := parseThreshold(args[2])
-		quicklist.SetAlone(n)
+		quicklist.SetPlainThreshold(n)
 		return
 	}
 	for i, h := range srv.Env.Shards {
@@ -205,7 +205,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 			h.Mailbox.Invoke(reload)
 			h.Mailbox.Unlock()
 		} else {
-			h.Tell(reload)
+			h.Send(reload)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func hello(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if !s.Authed && !usersOf(s.Server).Open() {
+	if !s.Authed && !usersOf(s.Server).NoAuthRequired() {
 		r.Out.Error(errHelloNoAuth)
 		return
 	}

@@ -46,7 +46,7 @@ var hotkeysGetSpec = command.Spec{
 	Arity:      2,
 	Route:      command.RouteLocal,
 	Flags:      command.Admin | command.NoScript | command.NoMulti,
-	OfNode:     true,
+	NodeScoped: true,
 	Tips:       []string{"nondeterministic_output"},
 }
 
@@ -72,7 +72,7 @@ var hotkeysResetSpec = command.Spec{
 	Arity:      2,
 	Route:      command.RouteLocal,
 	Flags:      command.Admin | command.NoScript | command.NoMulti,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 var hotkeysStartSpec = command.Spec{
@@ -85,7 +85,7 @@ var hotkeysStartSpec = command.Spec{
 	Arity:      -2,
 	Route:      command.RouteLocal,
 	Flags:      command.Admin | command.NoScript | command.NoMulti,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "count", Type: command.ArgInteger, Token: "METRICS"},
 		{Name: "cpu", Type: command.ArgPureToken, Token: "CPU"},
@@ -104,7 +104,7 @@ var hotkeysStopSpec = command.Spec{
 	Arity:      2,
 	Route:      command.RouteLocal,
 	Flags:      command.Admin | command.NoScript | command.NoMulti,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 var hotkeysHelpLines = []string{

@@ -51,7 +51,7 @@ var (
 	}
 	infoNodeSpec = command.Spec{
 		Name: infoNodeName, Number: 319, Group: command.GroupServer, Arity: -2,
-		Flags: command.Internal, Route: command.RouteBroadcast, OfNode: true,
+		Flags: command.Internal, Route: command.RouteBroadcast, NodeScoped: true,
 	}
 	infoPartialSpec = command.Spec{
 		Name: infoSomeName, Number: 285, Group: command.GroupServer, Arity: -2,
@@ -258,9 +258,9 @@ func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
 	t.Do(steps)
 	d := w.srv.Env.Topology.Load()
 	for i := range steps {
-		w.all.Add(steps[i].Reply)
+		w.all.AddReply(steps[i].Reply)
 		if d.IsLocal(steps[i].Shard) {
-			w.own.Add(steps[i].Reply)
+			w.own.AddReply(steps[i].Reply)
 		}
 	}
 }

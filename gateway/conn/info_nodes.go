@@ -52,7 +52,7 @@ func (w *report) addNode(response []byte, epoch uint64) bool {
 	if uint64(at.Int) != epoch {
 		return false
 	}
-	w.all.Add(figures)
+	w.all.AddReply(figures)
 	return true
 }
 

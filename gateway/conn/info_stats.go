@@ -40,8 +40,8 @@ func persistenceSection(w *report) {
 	log := st.Log
 	w.fields(
 		"aof_enabled", flag(log.On), "aof_rewrite_in_progress", flag(log.Running), "aof_rewrite_scheduled", 0,
-		"aof_last_rewrite_time_sec", wholeSeconds(log.Took, log.Took > 0),
-		"aof_current_rewrite_time_sec", wholeSeconds(time.Since(log.Began), log.Running),
+		"aof_last_rewrite_time_sec", wholeSeconds(log.Duration, log.Duration > 0),
+		"aof_current_rewrite_time_sec", wholeSeconds(time.Since(log.Started), log.Running),
 		"aof_last_bgrewrite_status", okOrErr(log.Err == nil), "aof_last_write_status", okOrErr(!log.Full),
 	)
 	if log.On {
@@ -100,7 +100,7 @@ func statsSection(w *report) {
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
-		"tracking_total_keys", w.portStats.Tracked, "tracking_total_items", w.portStats.Copies, "tracking_total_prefixes", prefixes,
+		"tracking_total_keys", w.portStats.TrackedKeys, "tracking_total_items", w.portStats.TrackedItems, "tracking_total_prefixes", prefixes,
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,

@@ -94,7 +94,7 @@ func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) 
 	}
 	seen := make([]bool, table.Len())
 	for _, name := range names {
-		named := table.Named(name)
+		named := table.ByFullName(name)
 		if named == nil || seen[named.ID] {
 			continue
 		}

@@ -32,7 +32,7 @@ var latencyDoctorSpec = command.Spec{
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 }
 
@@ -46,7 +46,7 @@ var latencyGraphSpec = command.Spec{
 	Arity:      3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "event", Type: command.ArgString},
@@ -75,7 +75,7 @@ var latencyHistogramSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "command", Type: command.ArgString, Optional: true, Multiple: true},
@@ -92,7 +92,7 @@ var latencyHistorySpec = command.Spec{
 	Arity:      3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "event", Type: command.ArgString},
@@ -109,7 +109,7 @@ var latencyLatestSpec = command.Spec{
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 }
 
@@ -123,7 +123,7 @@ var latencyResetSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
-	OfNode:     true,
+	NodeScoped: true,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "event", Type: command.ArgString, Optional: true, Multiple: true},

@@ -38,7 +38,7 @@ var slowlogGetSpec = command.Spec{
 	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "nondeterministic_output"},
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "count", Type: command.ArgInteger, Optional: true},
 	},
@@ -70,7 +70,7 @@ var slowlogLenSpec = command.Spec{
 	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 var slowlogResetSpec = command.Spec{
@@ -84,7 +84,7 @@ var slowlogResetSpec = command.Spec{
 	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 var slowlogHelpLines = []string{

@@ -57,7 +57,7 @@ func (g *guard) outer(known func(origin string) bool, next http.Handler) http.Ha
 				"this makes a file that a browser can import:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
 			return
 		}
-		if g.users().Open() && !trusted(r) {
+		if g.users().NoAuthRequired() && !trusted(r) {
 			http.Error(w, "This cluster has no password, so its page opens only in a browser on the node's own machine, at 127.0.0.1. "+
 				"CONFIG SET requirepass sets one.", http.StatusForbidden)
 			return

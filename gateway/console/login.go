@@ -70,7 +70,7 @@ func (g *guard) loggedIn(r *http.Request) *acl.User {
 			return u
 		}
 	}
-	if users.Open() && trusted(r) {
+	if users.NoAuthRequired() && trusted(r) {
 		return users.Default
 	}
 	return nil
@@ -96,7 +96,9 @@ func (g *guard) admit(next http.HandlerFunc, may func(*acl.User) bool, status in
 }
 
 // mayWatch tells whether a user may use the page at all: its figures are those of INFO.
-func (g *guard) mayWatch(u *acl.User) bool { return u.MayRun(g.srv.Table.Named([]byte("info")), nil) }
+func (g *guard) mayWatch(u *acl.User) bool {
+	return u.MayRun(g.srv.Table.ByFullName([]byte("info")), nil)
+}
 
 // watchers lets all users of the page through. next must hide the keys that the user may not read.
 func (g *guard) watchers(next http.HandlerFunc) http.Handler {
@@ -106,6 +108,6 @@ func (g *guard) watchers(next http.HandlerFunc) http.Handler {
 // only lets through the users from whom nothing has to be hidden.
 func (g *guard) only(next http.HandlerFunc) http.Handler {
 	return g.admit(next, func(u *acl.User) bool {
-		return u.MayReadAll() && u.MayRun(g.srv.Table.Named([]byte("troupe|figures")), nil)
+		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|figures")), nil)
 	}, http.StatusForbidden, "may not see this: that takes all keys and TROUPE FIGURES.")
 }

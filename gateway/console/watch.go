@@ -53,7 +53,7 @@ type told struct {
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), ask: cfg.Server.Table.Named([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
+		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), ask: cfg.Server.Table.ByFullName([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
 		told: map[directory.MemberNumber]*told{}, asked: map[directory.MemberNumber]bool{},
 	}
 }

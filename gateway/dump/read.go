@@ -87,7 +87,7 @@ func (m *meter) Read(b []byte) (int, error) {
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
 	f, slots := newFiller(shards, cfg, now), directory.EvenSlots(shards)
-	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Take: f.take})
+	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: f.take})
 	keys, fillErr := f.finish()
 	c := &Content{Summary: sum, Shards: f.data}
 	if err == nil {
@@ -133,7 +133,7 @@ func newFiller(shards int, cfg *engine.Config, now int64) *filler {
 	for i := range f.data {
 		first, count := directory.SlotRange(i, shards)
 		f.data[i] = keyspace.New(first, count, rand.Uint64())
-		f.data[i].SetAging(cfg.Aging)
+		f.data[i].SetAccessPolicy(cfg.AccessPolicy)
 		f.data[i].Advance(now)
 		f.imports[i] = keyspace.NewImport(f.data[i], makers)
 	}

@@ -58,7 +58,7 @@ func describe(path string, info fs.FileInfo) Stored {
 	// Reading fails at the end of the header if the file is longer, but the auxiliary fields come first.
 	summary, err := rdb.Read(bytes.NewReader(header), rdb.Options{
 		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
-		Take: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
+		Emit: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
 	})
 	s.empty = err == nil && summary.Keys+len(summary.Libraries) == 0
 	s.lineage = ParseLineage(summary.Properties[lineageProperty])

@@ -30,7 +30,7 @@ type Writer struct {
 
 // NewWriter begins a file with what Redis says of itself, and its version.
 func NewWriter(out io.Writer, version string, compress bool) *Writer {
-	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{Plain: !compress}}
+	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress}}
 	w.file.Aux("redis-ver", version)
 	w.file.Aux("redis-bits", strconv.Itoa(strconv.IntSize))
 	w.file.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
@@ -53,7 +53,7 @@ func (w *Writer) Keys() int { return w.keys }
 
 // Add writes all keys of a keyspace, which must not change meanwhile, unless ctx ends.
 func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
-	first, count, _ := ks.Origin()
+	first, count, _ := ks.Params()
 	end := uint64(first+count) << data.ScanBits
 	for db := range keyspace.Databases {
 		if ks.Len(db) == 0 {
@@ -80,7 +80,7 @@ func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 }
 
 func (w *Writer) key(ks *keyspace.Keyspace, r data.Ref) error {
-	var rest *rdb.Rest
+	var rest *rdb.Cursor
 	w.piece, rest = w.encoder.Begin(w.piece, ks, r)
 	w.keys++
 	for more := rest != nil; more || len(w.piece) >= maxPiece; {

@@ -81,7 +81,7 @@ func psync(s *session.Session, r *session.LocalCall) {
 	case link.Role != session.RoleClient:
 	case !ok:
 		r.Out.Error(reply.ErrNotInteger)
-	case len(r.Args) > 3 && engine.IsWord(r.Args[3], "FAILOVER"):
+	case len(r.Args) > 3 && engine.IsKeyword(r.Args[3], "FAILOVER"):
 		r.Out.Error(s.Server.Suggest(errFailover))
 	case master != nil && master.StateAt(s.Server) != session.MasterUp:
 		r.Out.Error(errNoMaster)
@@ -109,10 +109,10 @@ func replconf(s *session.Session, r *session.LocalCall) {
 	link := s.LinkCopy()
 	for pair := range slices.Chunk(r.Args[1:], 2) {
 		switch {
-		case engine.IsWord(pair[0], "ACK"): // has no reply
+		case engine.IsKeyword(pair[0], "ACK"): // has no reply
 			of(s).acknowledge(s, pair[1])
 			return
-		case engine.IsWord(pair[0], "GETACK"): // neither
+		case engine.IsKeyword(pair[0], "GETACK"): // neither
 			return
 		}
 		if why := configure(&link, pair[0], pair[1]); why != "" {
@@ -149,7 +149,7 @@ func configure(link *session.ReplicationLink, option, value []byte) reply.Error 
 		}
 	case "rdb-filter-only":
 		for _, filter := range bytes.Fields(value) {
-			if !engine.IsWord(filter, "FUNCTIONS") {
+			if !engine.IsKeyword(filter, "FUNCTIONS") {
 				return reply.Error("ERR Unsupported rdb-filter-only option: " + reply.Text(filter))
 			}
 		}

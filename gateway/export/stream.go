@@ -78,7 +78,7 @@ func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uin
 		if time.Since(pinged) >= l.Ping {
 			more, pinged = feed.AppendCommand(more, "PING"), time.Now()
 		}
-		if err := s.add(more, merger.Settled(), l); err != nil {
+		if err := s.add(more, merger.CompletedRounds(), l); err != nil {
 			return err
 		}
 	}

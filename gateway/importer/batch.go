@@ -94,17 +94,17 @@ func (r *batches) next() (*batch, error) {
 			return b, err
 		}
 		switch {
-		case engine.IsWord(args[0], "MULTI"):
+		case engine.IsKeyword(args[0], "MULTI"):
 			open = true
-		case engine.IsWord(args[0], "EXEC"):
+		case engine.IsKeyword(args[0], "EXEC"):
 			open, at.transactions = false, at.transactions+1
 		case !wanted:
-		case engine.IsWord(args[0], "SELECT") && len(args) == 2:
+		case engine.IsKeyword(args[0], "SELECT") && len(args) == 2:
 			if missingDB, _ = num.ParseInt(args[1]); missingDB < keyspace.Databases {
 				missingDB, b.text = 0, append(b.text, text...)
 				at.text, at.commands = len(b.text), at.commands+1
 			}
-		case missingDB != 0 && engine.IsWord(args[0], "FLUSHDB"): // It is empty, or the import would have ended.
+		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"): // It is empty, or the import would have ended.
 		case missingDB != 0 && !ignoresSelectedDB(args[0]):
 			return b, fatal{fmt.Errorf("the source has written to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
@@ -129,7 +129,7 @@ var databaseAdvice = fmt.Sprintf("Troupe has only the databases 0 to %d, so move
 // ignoresSelectedDB reports whether a replicated command has the same effect in every database.
 func ignoresSelectedDB(name []byte) bool {
 	return slices.ContainsFunc([]string{"PUBLISH", "SPUBLISH", "FUNCTION", "SCRIPT", "FLUSHALL", "SWAPDB"},
-		func(word string) bool { return engine.IsWord(name, word) })
+		func(word string) bool { return engine.IsKeyword(name, word) })
 }
 
 // read reads more input. open tells that a transaction has begun.

@@ -96,7 +96,7 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 		// Sentinel may know this address from a Redis server that had it before.
 		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", client)
 		r.Out.Error(errSentinel)
-	case engine.IsWord(r.Args[1], "NO") && engine.IsWord(r.Args[2], "ONE"):
+	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
 		later(s, r, func() error { return im.replace("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)

@@ -60,7 +60,7 @@ func (t *topology) addReplicas(addrs []string) []string {
 
 // observe records a command of the replication stream if it is an announcement of a Sentinel.
 func (t *topology) observe(args [][]byte) {
-	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsWord(args[0], "PUBLISH") ||
+	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsKeyword(args[0], "PUBLISH") ||
 		len(args[2]) > maxHelloBytes {
 		return
 	}

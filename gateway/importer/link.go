@@ -157,7 +157,7 @@ func (l *link) follow(s *server, in io.Reader) error {
 	}
 	ackRequested := false
 	wants := func(name []byte) (bool, error) {
-		ackRequested = ackRequested || engine.IsWord(name, "REPLCONF")
+		ackRequested = ackRequested || engine.IsKeyword(name, "REPLCONF")
 		return l.wants(name)
 	}
 	r := &batches{in: in, observe: l.job.topology.observe, wants: wants, missingDB: &l.to.missingDB}
@@ -176,7 +176,7 @@ var errFlushed = errors.New("a master of the source has emptied its part, so all
 
 // wants tells whether a command of the stream is to be carried out.
 func (l *link) wants(name []byte) (bool, error) {
-	is := func(word string) bool { return engine.IsWord(name, word) }
+	is := func(word string) bool { return engine.IsKeyword(name, word) }
 	switch {
 	case is("PING"), is("REPLCONF"):
 		return false, nil

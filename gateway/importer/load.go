@@ -40,7 +40,7 @@ func bring(t *saga.Tx) {
 // rdbOptions returns how snapshots are read for this cluster.
 func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards), Shard: env.Slots.Shard, Take: take}
+	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards), Shard: env.Slots.Shard, Emit: take}
 }
 
 // load adds the keys of a snapshot to the cluster and, with functions, its libraries. It selects the database in which the
@@ -126,6 +126,6 @@ func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) erro
 		return nil
 	}
 	last := log.Last() // as a client's reply would, the next batch waits for the disk and the copies
-	log.Pass()
+	log.Flush()
 	return until(ctx, func() bool { return log.Committed() >= last })
 }

@@ -11,14 +11,14 @@ import (
 // Redis 8 propagates HINCRBYFLOAT as HSETEX key KEEPTTL FIELDS 1 field value. No field of the hash has an expiry,
 // because the import would have stopped at it, so that is HSET.
 func translate(args [][]byte) [][]byte {
-	if len(args) < 6 || !engine.IsWord(args[0], "HSETEX") {
+	if len(args) < 6 || !engine.IsKeyword(args[0], "HSETEX") {
 		return nil
 	}
 	rest := args[2:]
-	if engine.IsWord(rest[0], "KEEPTTL") {
+	if engine.IsKeyword(rest[0], "KEEPTTL") {
 		rest = rest[1:]
 	}
-	if n, ok := num.ParseInt(rest[1]); !engine.IsWord(rest[0], "FIELDS") || !ok || 2*n != int64(len(rest)-2) {
+	if n, ok := num.ParseInt(rest[1]); !engine.IsKeyword(rest[0], "FIELDS") || !ok || 2*n != int64(len(rest)-2) {
 		return nil
 	}
 	return append([][]byte{[]byte("HSET"), args[1]}, rest[2:]...)

@@ -201,7 +201,7 @@ func (c *collector) shards(s sink) {
 			shard := strconv.Itoa(i)
 			s.put(gauge, "troupe_shard_keys", "Keys of a shard that this node serves", float64(h.Engine.Keys.Load()), "shard", shard)
 			s.put(gauge, "troupe_shard_memory_bytes", "Its memory", float64(h.Engine.Resident.Load()), "shard", shard)
-			s.put(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.Ran.Load()), "shard", shard)
+			s.put(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.CommandCount.Load()), "shard", shard)
 		}
 	}
 	s.put(gauge, "troupe_moves_running", "Shards on their way from this node to another", moving)

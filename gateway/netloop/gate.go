@@ -17,7 +17,7 @@ import (
 const maxHeld = 64 << 20
 
 // limits tell when a connection is crowded.
-var limits = changelog.Limits{Output: SoftOutput, Held: maxHeld, Uncommitted: maxHeld}
+var limits = changelog.Limits{Output: SoftOutput, TotalOutput: maxHeld, Uncommitted: maxHeld}
 
 // Gate is what the connections of a node have to do with its log.
 type Gate struct {
@@ -33,10 +33,10 @@ type outlet struct {
 
 	gate                *Gate
 	unsent              atomic.Int64
-	passed              int             // how much of W the socket may have: it did not take it at once
-	held                *changelog.Held // output that waits for the log, nil: none does
-	listed              bool            // it will be looked at when more is safe
-	flushesPerIteration bool            // the log's readers get all there is at the end of the turn, see letGo
+	passed              int                    // how much of W the socket may have: it did not take it at once
+	held                *changelog.OutputQueue // output that waits for the log, nil: none does
+	listed              bool                   // it will be looked at when more is safe
+	flushesPerIteration bool                   // the log's readers get all there is at the end of the turn, see letGo
 	// Apart says that the output is frames, each of which waits only for what it depends on
 	// itself: Hold is called after each.
 	Apart bool
@@ -52,7 +52,7 @@ func (o *outlet) sift() (committed uint64) {
 	if o.flushesPerIteration {
 		o.gate.Log.FlushIfLocal()
 	} else {
-		o.gate.Log.Pass()
+		o.gate.Log.Flush()
 	}
 	committed = o.gate.Log.Committed()
 	if !o.Apart && (o.held != nil || o.W.After > committed) {
@@ -61,7 +61,7 @@ func (o *outlet) sift() (committed uint64) {
 	if o.W.After = 0; o.held == nil {
 		return committed
 	}
-	out := o.held.Take(committed)
+	out := o.held.Release(committed)
 	o.W.Buf = append(o.W.Buf, out...)
 	o.gate.held.Add(-int64(len(out)))
 	if o.held.Empty() {
@@ -71,7 +71,7 @@ func (o *outlet) sift() (committed uint64) {
 }
 
 // queues are empty ones, as connections wait again and again.
-var queues = sync.Pool{New: func() any { return &changelog.Held{} }}
+var queues = sync.Pool{New: func() any { return &changelog.OutputQueue{} }}
 
 // forget gives the queue of held output back, whose output was taken, or is not needed.
 func (o *outlet) forget() {
@@ -84,7 +84,7 @@ func (o *outlet) forget() {
 // keepBack makes what stands in W from an offset on wait for W.After.
 func (o *outlet) keepBack(from int) {
 	if o.held == nil {
-		o.held = queues.Get().(*changelog.Held)
+		o.held = queues.Get().(*changelog.OutputQueue)
 	}
 	out := o.W.Buf[from:]
 	o.held.Add(out, o.W.After)
@@ -120,7 +120,7 @@ func (o *outlet) Waive() {
 
 // crowded tells whether so much waits for the log that the client is not to be read.
 func (o *outlet) crowded() bool {
-	return o.held != nil && limits.Crowded(o.held, o.gate.held.Load(), o.gate.Log)
+	return o.held != nil && limits.Exceeded(o.held, o.gate.held.Load(), o.gate.Log)
 }
 
 // drop forgets what waits, as the connection has ended.

@@ -53,8 +53,8 @@ func TestGateLimits(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, portable := range []bool{false, true} {
 				f := &flooded{log: changelog.New(), writes: c.writes}
-				slow := f.log.Read(func(*changelog.Reader, []byte, uint64) {})
-				f.log.Remind(changelog.Saga{})
+				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
+				f.log.RewriteCommit(changelog.Saga{})
 				done := f.flood(t, portable, c.clients, c.each)
 				f.await(t, c.limit*9/10)
 				for before := int64(0); before != f.taken.Load(); time.Sleep(100 * time.Millisecond) {

@@ -26,7 +26,7 @@ func (l *loop) letGo() bool {
 	if log == nil {
 		return true
 	}
-	log.Pass()
+	log.Flush()
 	l.held.release(log)
 	return len(l.held.conns) == 0
 }
@@ -44,7 +44,7 @@ func (h *held) release(log *changelog.Log) {
 		})
 		if len(h.conns) > 0 && !h.asked {
 			h.asked, h.committed = true, committed
-			log.Moved(committed, h.wake)
+			log.NotifyOnCommit(committed, h.wake)
 		}
 	}
 }

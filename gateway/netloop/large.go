@@ -38,7 +38,7 @@ func (t *LargeRead) Begin(c *Conn, begin []byte, size int, total *atomic.Int64) 
 	c.ReadInto(&t.target)
 }
 
-func (t *LargeRead) room() []byte { return t.extent.Room()[:min(t.size, len(t.extent.Room()))] }
+func (t *LargeRead) room() []byte { return t.extent.Bytes()[:min(t.size, len(t.extent.Bytes()))] }
 
 // Whole tells whether all has arrived. Otherwise it makes room for more. Call it whenever the
 // session is called while the read is active.
@@ -47,7 +47,7 @@ func (t *LargeRead) Whole(c *Conn) bool {
 		return true
 	}
 	larger := data.NewExtent(min(t.size, roomFactor*t.target.Have))
-	bulk.Copy(larger.Room(), t.target.Room)
+	bulk.Copy(larger.Bytes(), t.target.Room)
 	t.extent.Release()
 	t.extent = larger
 	t.target.Room = t.room()

@@ -370,7 +370,7 @@ func (c *portableConn) withhold() {
 	if committed := c.sift(); c.held != nil && !c.listed {
 		c.listed = true
 		c.driver.held.Store(c, nil)
-		c.gate.Log.Moved(committed, func() {
+		c.gate.Log.NotifyOnCommit(committed, func() {
 			c.driver.held.Delete(c)
 			c.postLoop(func() { c.listed = false })
 		})

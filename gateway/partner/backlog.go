@@ -39,7 +39,7 @@ func (b *backlog) follow(log *changelog.Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.reader == nil {
-		b.reader = log.Read(b.take)
+		b.reader = log.AddReader(b.take)
 		b.from = b.reader.From()
 	}
 }
@@ -149,7 +149,7 @@ func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent b
 	if err != nil {
 		return false, false, errors.Join(err, l.why())
 	}
-	log.At(func(position uint64) {
+	log.Barrier(func(position uint64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		missed, there := b.since(has)
@@ -160,9 +160,9 @@ func (l *link) start(ctx context.Context, log *changelog.Log, b *backlog, lent b
 			}
 		}
 		for _, p := range missed {
-			l.send(standby.RecordsHead(make([]byte, lengthBytes), p.end), p.records, true)
+			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), p.end), p.records, true)
 		}
-		l.send(standby.RecordsHead(make([]byte, lengthBytes), position), nil, true) // so that the partner knows where it is
+		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true) // so that the partner knows where it is
 		l.log = log.AddReaderAtBarrier(l.records)
 	})
 	return resumed, lapsed, nil

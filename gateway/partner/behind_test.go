@@ -28,7 +28,7 @@ func TestSlowCopy(t *testing.T) {
 	value := strings.Repeat("v", size)
 	for range maxBehind / size * 3 / 2 {
 		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
-		p.node.Log.Pass()
+		p.node.Log.Flush()
 	}
 	behind := func() int {
 		c.mu.Lock()

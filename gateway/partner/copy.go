@@ -86,7 +86,7 @@ func (c *localReplica) take(conn *netloop.Conn, in []byte) (used int, err error)
 	anew, others := false, c.p.o.Topology.Load().ReplicationFactor > 2
 	for b := range frames(in) {
 		used += lengthBytes + len(b)
-		records, end := standby.Records(b)
+		records, end := standby.ParseRecords(b)
 		if c.position = max(c.position, end); others && len(records) > 0 {
 			c.tail.add(records, end, maxTail)
 		}
@@ -137,7 +137,7 @@ func (c *localReplica) acknowledge() error {
 // carryOut carries out a frame, now or later. The caller holds the mutex.
 func (c *localReplica) carryOut(b []byte) error {
 	if !c.busy {
-		if done, err := c.standby.Now(b); done || err != nil {
+		if done, err := c.standby.TryApplyInline(b); done || err != nil {
 			return err
 		}
 		c.busy = true
@@ -239,14 +239,14 @@ func (c *localReplica) frame(b []byte) error {
 			return nil
 		}
 	}
-	done, err := c.standby.Now(b) // without other goroutines, which would have to wake for a few records
+	done, err := c.standby.TryApplyInline(b) // without other goroutines, which would have to wake for a few records
 	if !done && err == nil {
-		err = c.standby.Frame(b)
+		err = c.standby.Apply(b)
 	}
 	if err != nil {
 		return err
 	}
-	if c.standby.Differs.Load() { // it is filled anew
+	if c.standby.Diverged.Load() { // it is filled anew
 		return errDiffers
 	}
 	return nil
@@ -315,7 +315,7 @@ func (c *localReplica) hand(shards []int) (all map[int]replay.Shard, err error) 
 		defer func() { keeper{c.p}.write(c, note, false) }()
 		for _, n := range shards {
 			var one replay.Shard
-			if one, err = c.standby.Hand(n); err != nil {
+			if one, err = c.standby.Detach(n); err != nil {
 				return
 			}
 			if one.KS != nil {
@@ -336,7 +336,7 @@ func (c *localReplica) part(d *directory.Topology) {
 		c.idle.Wait()
 	}
 	if !c.over {
-		c.standby.Part(func(n int) uint64 {
+		c.standby.FreeHandedOff(func(n int) uint64 {
 			a := d.Assignments[n]
 			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.of.IncarnationID && mutual(d, a.Primary) {
 				return a.Epoch - 1 // see passedOn
@@ -369,7 +369,7 @@ type has struct {
 
 // encodeHas returns the shards with their epochs, 8 bytes each, and 0 for those that are arriving.
 func encodeHas(s *standby.Standby) (b []byte) {
-	epochs := s.Has()
+	epochs := s.Epochs()
 	for _, n := range slices.Sorted(maps.Keys(epochs)) {
 		b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(n)), epochs[n])
 	}

@@ -78,7 +78,7 @@ func (k keeper) open(c *localReplica, recall bool) {
 	defer c.mu.Unlock()
 	if c.disk.files = f; l != nil {
 		c.standby.Close()
-		c.keep(l.End(k.former, false))
+		c.keep(l.Finish(k.former, false))
 		c.had, c.position = l.Position(), l.Position()
 	}
 	k.check(c, err)
@@ -91,7 +91,7 @@ func (k keeper) write(c *localReplica, frames []byte, anew bool) {
 		return
 	}
 	if anew && c.had > 0 {
-		c.disk.needed, _ = f.Cut() // Append has the error too
+		c.disk.needed, _ = f.Rotate() // Append has the error too
 		c.disk.whole = 0
 	}
 	err := f.Append(frames)
@@ -253,17 +253,17 @@ func (k keeper) renew(c *localReplica) {
 	if c.disk.saved = 0; c.disk.files == nil {
 		c.disk.files, err = newFiles(replicaDir(k.o.Disk.Dir, c.of.IncarnationID))
 	} else {
-		c.disk.needed, err = c.disk.files.Cut()
+		c.disk.needed, err = c.disk.files.Rotate()
 	}
 	k.check(c, err)
-	c.standby.Unsave()
-	k.add(c, c.standby.Sagas())
+	c.standby.MarkUnsaved()
+	k.add(c, c.standby.SagasFrame())
 }
 
 // piece writes the next piece of the shards that a copy's files lack; false: there is none. Call it in copied.with.
 func (k keeper) piece(c *localReplica) bool {
 	if c.disk.files == nil {
-		c.standby.Unsave() // which ends the walk
+		c.standby.MarkUnsaved() // which ends the walk
 		return false
 	}
 	frame, err := c.standby.Save()

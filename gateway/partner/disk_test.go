@@ -62,7 +62,7 @@ func TestCopyOnDisk(t *testing.T) {
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
-		p.compare(l.End(nil, false).Take())
+		p.compare(l.Finish(nil, false).Finish())
 	}
 }
 
@@ -91,7 +91,7 @@ func TestHandedStaysOnDisk(t *testing.T) {
 	p.work(1000)
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.node.Conclude(true)
+	p.node.DecideAll(true)
 	p.node.Shards[0].Call((*engine.Engine).Close)
 	p.settle()
 	handed, err := p.partner.Hand(1, []int{0})
@@ -130,7 +130,7 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 	p.work(1000)
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.node.Conclude(true)
+	p.node.DecideAll(true)
 	p.settle()
 	handed, err := p.partner.Hand(1, []int{0})
 	if err != nil || handed[0].KS == nil {
@@ -157,7 +157,7 @@ func TestHandedIsDurable(t *testing.T) {
 	p.work(100)
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.node.Conclude(true)
+	p.node.DecideAll(true)
 	d := *p.where.Load()
 	d.Epoch++
 	p.where.Advance(&d)
@@ -165,7 +165,7 @@ func TestHandedIsDurable(t *testing.T) {
 	c.with(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
-		c.standby.Unsave()
+		c.standby.MarkUnsaved()
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*lookAgain)
 	defer cancel()
@@ -199,7 +199,7 @@ func TestRewriteHoldsNothingUp(t *testing.T) {
 	for _, lacks := range []uint64{shards, 0} {
 		c.with(func() {
 			if c.disk.whole = 0; lacks > 0 {
-				c.standby.Unsave()
+				c.standby.MarkUnsaved()
 			}
 			k.rewrite(c, &d)
 		})
@@ -236,8 +236,8 @@ func TestNewestOrigin(t *testing.T) {
 	at := func(epoch uint64) map[int]replay.Shard {
 		return map[int]replay.Shard{0: {Epoch: epoch, KS: keyspace.New(0, 1, 0)}}
 	}
-	for _, newest := range []*replay.State{{Shards: at(2)}, {Parted: at(2)}} {
-		want := cmp.Or(newest.Shards[0].KS, newest.Parted[0].KS)
+	for _, newest := range []*replay.State{{Shards: at(2)}, {HandedOff: at(2)}} {
+		want := cmp.Or(newest.Shards[0].KS, newest.HandedOff[0].KS)
 		o := Origins{read: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
 		got := o.Former(0, 2)
 		if got != want {
@@ -254,7 +254,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	p.work(100)
 	p.owner.Follow(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.node.Conclude(true)
+	p.node.DecideAll(true)
 	d := *p.where.Load()
 	d.Epoch++
 	p.where.Advance(&d)
@@ -262,7 +262,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	c.with(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
-		c.standby.Unsave()
+		c.standby.MarkUnsaved()
 	})
 	k.save(c, &d)
 	fs.SetFail(func(op, _ string) error {

@@ -57,11 +57,11 @@ func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
 	spool, err := persist.OpenSpool(fs, func(piece []byte) error {
 		for b := range frames(piece) {
 			if len(b) > 0 && b[0] == frameAnew {
-				l.Anew()
+				l.Reset()
 			} else if len(b) == handedBytes && b[0] == frameHanded {
-				l.Handed(int(binary.LittleEndian.Uint32(b[1:])))
+				l.MarkHandedOff(int(binary.LittleEndian.Uint32(b[1:])))
 			} else if len(b) > 0 && b[0] < frameAsk {
-				if err := l.Frame(b); err != nil {
+				if err := l.Apply(b); err != nil {
 					return err
 				}
 			}
@@ -72,7 +72,7 @@ func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
 		err = errors.Join(fmt.Errorf("it has the log up to position %d, not %d", l.Position(), until), spool.Close())
 	}
 	if err != nil {
-		l.End(nil, false).Close()
+		l.Finish(nil, false).Close()
 		return nil, nil, errors.Join(fmt.Errorf("the copy in %s: %w", path, err), fs.Close())
 	}
 	return &files{spool, fs}, l, nil
@@ -85,7 +85,7 @@ func newFiles(path string) (*files, error) {
 	}
 	f, l, err := loadFiles(path, 0)
 	if err == nil {
-		l.End(nil, false).Close()
+		l.Finish(nil, false).Close()
 	}
 	return f, err
 }
@@ -135,13 +135,13 @@ func Handed(dir string, by directory.IncarnationID, epochs map[int]uint64) (map[
 	if err != nil {
 		return nil, err
 	}
-	all, err := l.End(nil, true).Take()
+	all, err := l.Finish(nil, true).Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	defer all.Close()
 	found := map[int]replay.Shard{}
-	for _, from := range []map[int]replay.Shard{all.Parted, all.Shards} {
+	for _, from := range []map[int]replay.Shard{all.HandedOff, all.Shards} {
 		for n, epoch := range epochs { // the order has no effect
 			if s, ok := from[n]; ok && s.Epoch != 0 && s.Epoch == epoch-1 && found[n].KS == nil {
 				found[n] = replay.Shard{Epoch: epoch, KS: s.KS}
@@ -172,8 +172,8 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 	}
 	var newest map[int]replay.Shard
 	for _, c := range o.replicas {
-		if s, ok := c.Parted[n]; ok && s.Epoch == epoch {
-			delete(c.Parted, n)
+		if s, ok := c.HandedOff[n]; ok && s.Epoch == epoch {
+			delete(c.HandedOff, n)
 			return s.KS
 		}
 		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) { // others may have ended before they opened it
@@ -192,7 +192,7 @@ func (o *Origins) load(path string) error {
 	if err != nil {
 		return err
 	}
-	all, err := l.End(nil, true).Take()
+	all, err := l.Finish(nil, true).Finish()
 	if err == nil {
 		if o.replicas = append(o.replicas, all); !promoted {
 			(&replay.State{Shards: all.Shards}).Close()

@@ -17,7 +17,7 @@ func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
 		layout, opened := o.p.o.Topology.Load().LayoutVersion(), o.opened()
-		o.p.o.Log.Pass()
+		o.p.o.Log.Flush()
 		b, err := l.request(ctx, frameAsk)
 		if err != nil {
 			return has{}, err

@@ -198,7 +198,7 @@ func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.St
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errSilent)
 	defer cancel()
 	position := o.p.o.Log.Last()
-	o.p.o.Log.Pass()
+	o.p.o.Log.Flush()
 	b, err := l.request(ctx, frameAsk)
 	if err != nil {
 		return err

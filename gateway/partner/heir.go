@@ -52,7 +52,7 @@ func (h promoter) load(d *directory.Topology, of directory.IncarnationID) (*repl
 		return nil, err
 	}
 	h.note(f.closePromoted(l.Position()))
-	return l.End(nil, false).Take()
+	return l.Finish(nil, false).Finish()
 }
 
 func (h promoter) note(err error) {
@@ -137,7 +137,7 @@ func (e estate) End() (*replay.State, error) {
 		return nil, errClosed
 	}
 	h.note(c.disk.files.closePromoted(c.position))
-	return c.standby.Take()
+	return c.standby.Finish()
 }
 
 // Standby implements takeover.Log.
@@ -153,9 +153,9 @@ func (e estate) After(position uint64) []byte { return e.c.tail.after(position) 
 func (e estate) Append(records []byte) {
 	c := e.c
 	end := c.position + uint64(len(records))
-	frame := append(standby.RecordsHead(nil, end), records...)
+	frame := append(standby.AppendRecordsHeader(nil, end), records...)
 	keeper{c.p}.add(c, frame)
 	c.tail.add(records, end, maxTail)
 	c.position = end
-	_ = c.standby.Frame(frame) // the standby keeps the error for who takes it
+	_ = c.standby.Apply(frame) // the standby keeps the error for who takes it
 }

@@ -104,8 +104,8 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	r := newPair(t, 0)
 	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
 	l := connect(t, 1, log, r.partner)
-	log.Remind(id)
-	log.Pass()
+	log.RewriteCommit(id)
+	log.Flush()
 	if _, err := l.request(t.Context(), frameAsk); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.where.Advance(&d)
 	all, err := r.partner.Take(2)
-	if id.Of = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
+	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
 		t.Fatalf("%+v, %v", all, err)
 	}
 }

@@ -130,8 +130,8 @@ func (l *link) records(r *changelog.Reader, records []byte, end uint64) {
 	if !l.gates {
 		r.Commit(end)
 	}
-	var head [lengthBytes + standby.MaxHead]byte
-	l.send(standby.RecordsHead(head[:lengthBytes], end), records, false)
+	var head [lengthBytes + standby.MaxHeaderSize]byte
+	l.send(standby.AppendRecordsHeader(head[:lengthBytes], end), records, false)
 }
 
 // send sends a frame, whose head has room for the length. own tells that nobody changes body any more. The caller holds
@@ -189,7 +189,7 @@ func (l *link) Send(frame []byte) error {
 }
 
 // Add implements standby.Link.
-func (l *link) Add(frame []byte) {
+func (l *link) Enqueue(frame []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.send(make([]byte, lengthBytes), frame, true)
@@ -316,8 +316,8 @@ func (l *link) pay() {
 
 // gate makes the log safe only as far as the partner has it, and returns once it has all that was ever safe.
 func (l *link) gate(log *changelog.Log) error {
-	l.log.Far(true)
-	log.At(func(position uint64) {
+	l.log.SetRemote(true)
+	log.Barrier(func(position uint64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.gates, l.owed = true, position
@@ -335,8 +335,8 @@ func (l *link) gate(log *changelog.Log) error {
 
 // release ends what gate has begun. The partner goes on to get the log.
 func (l *link) release(log *changelog.Log) {
-	l.log.Far(false)
-	log.At(func(position uint64) {
+	l.log.SetRemote(false)
+	log.Barrier(func(position uint64) {
 		l.mu.Lock()
 		l.gates, l.owed, l.paid = false, 0, make(chan struct{})
 		l.mu.Unlock()
@@ -392,7 +392,7 @@ func (l *link) requestUint64(ctx context.Context, frame byte) (uint64, error) {
 func (l *link) request(ctx context.Context, frame ...byte) ([]byte, error) {
 	l.requestMu.Lock()
 	defer l.requestMu.Unlock()
-	l.Add(frame)
+	l.Enqueue(frame)
 	select {
 	case b := <-l.asked:
 		return b, nil

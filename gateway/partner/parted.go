@@ -76,7 +76,7 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 	if c.busy || c.over { // its goroutine may wait for the caller's
 		return nil, !c.over
 	}
-	s, err := c.standby.Hand(shard) // it is complete, as the log was safe before the exchange
+	s, err := c.standby.Detach(shard) // it is complete, as the log was safe before the exchange
 	if s.KS == nil || err != nil {
 		return nil, false
 	}

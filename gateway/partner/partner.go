@@ -139,7 +139,7 @@ func (o *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	}
 	o.link.Store(l)
 	for _, id := range o.p.o.Outcomes() {
-		o.p.o.Log.Remind(id)
+		o.p.o.Log.RewriteCommit(id)
 	}
 	if o.guest {
 		err := o.serveGuest(ctx, l)
@@ -174,7 +174,7 @@ func (o *remoteReplica) start(ctx context.Context, l *link) error {
 	was, back := o.p.restarting[o.at.Member]
 	o.p.mu.Unlock()
 	if back = back && was != o.at.IncarnationID; back {
-		l.Add([]byte{frameRecall})
+		l.Enqueue([]byte{frameRecall})
 	}
 	resumed, lapsed, err := l.start(ctx, o.p.o.Log, &o.p.backlog, len(lentBy(d, o.at.Member)) > 0)
 	if back && err == nil {
@@ -298,7 +298,7 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 				return errFull
 			}
 			if d := o.p.o.Topology.Load(); d.IsLocal(d.Shard(uint16(slot))) {
-				standby.Compare(o.p.o.Shards[d.Shard(uint16(slot))], slot, o.p.o.Log, l)
+				standby.SendDigest(o.p.o.Shards[d.Shard(uint16(slot))], slot, o.p.o.Log, l)
 			}
 			slot = (slot + 1) % directory.SlotCount
 		case <-forget.C:
@@ -306,10 +306,10 @@ func (o *remoteReplica) follow(ctx context.Context, l *link) error {
 			log := o.p.o.Log
 			if from := log.Last(); from != reminded {
 				for _, id := range o.p.o.Outcomes() {
-					log.Remind(id)
+					log.RewriteCommit(id)
 				}
-				log.Pass()
-				standby.Forget(from, l)
+				log.Flush()
+				standby.SendExpireOutcomes(from, l)
 				reminded = log.Last()
 			}
 		}

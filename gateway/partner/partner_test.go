@@ -164,12 +164,12 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 
 func (p *pair) work(most int) {
 	for range p.node.Rand.IntN(most) {
-		p.node.Work()
+		p.node.RandomOp()
 		if p.node.Rand.IntN(10) == 0 {
-			p.node.Log.Pass()
+			p.node.Log.Flush()
 		}
 	}
-	p.node.Log.Pass()
+	p.node.Log.Flush()
 }
 
 // until works until something holds.
@@ -180,7 +180,7 @@ func (p *pair) until(what string, is func() bool) {
 			p.t.Fatal("not after a minute: ", what)
 		}
 		p.work(20)
-		p.node.Conclude(true) // or a copy might wait for ever
+		p.node.DecideAll(true) // or a copy might wait for ever
 	}
 }
 
@@ -206,7 +206,7 @@ func (p *pair) compare(all *replay.State, err error) {
 	if n := len(p.node.Prepared()); n != len(all.Prepared) {
 		p.t.Errorf("%d sagas are prepared, not %d", len(all.Prepared), n)
 	}
-	p.node.Conclude(false)
+	p.node.DecideAll(false)
 	for i, c := range p.node.Clients {
 		if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" {
 			p.t.Fatalf("shard %d: %s", i, d)
@@ -217,7 +217,7 @@ func (p *pair) compare(all *replay.State, err error) {
 // settle waits until the log is safe.
 func (p *pair) settle() {
 	p.t.Helper()
-	p.node.Log.Pass()
+	p.node.Log.Flush()
 	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			p.t.Fatal("the log is not safe after a minute")
@@ -265,7 +265,7 @@ func TestSilentPartner(t *testing.T) {
 	p.mute.Store(true)
 	p.work(100)
 	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
-	p.node.Log.Pass()
+	p.node.Log.Flush()
 	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("what the partner lacks counts as safe")
 	}
@@ -303,7 +303,7 @@ func TestLargeValue(t *testing.T) {
 			t.Fatalf("the partner has said %d times that more has come", ticks)
 		}
 		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
-		p.node.Log.Pass()
+		p.node.Log.Flush()
 		ticks = 0
 		for seen := uint64(0); p.node.Log.Committed() < p.node.Log.Last(); runtime.Gosched() {
 			l.mu.Lock()

@@ -390,7 +390,7 @@ func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	if c.busy || c.over || c.end.Load() != nil {
 		return false
 	}
-	if ks := c.standby.Settled(shard, a.Epoch); ks == nil || !f(ks) {
+	if ks := c.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
 		return false
 	}
 	p.read.Add(1)

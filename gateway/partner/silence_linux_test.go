@@ -39,7 +39,7 @@ func TestSilentMachine(t *testing.T) {
 		}
 		return len(l.quiet) > 0
 	}
-	if l.Add([]byte{frameAsk}); dropped() {
+	if l.Enqueue([]byte{frameAsk}); dropped() {
 		t.Fatal("a partner that is busy is dropped")
 	}
 	l.silence = 0
@@ -50,7 +50,7 @@ func TestSilentMachine(t *testing.T) {
 	if err != nil {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
-	l.Add([]byte{frameAsk})
+	l.Enqueue([]byte{frameAsk})
 	if p.until("the system sends again", func() bool { return netloop.Unanswered(l.sock) }); !dropped() {
 		t.Error("it is waited for")
 	}

@@ -46,7 +46,7 @@ func TestUnsentIsBounded(t *testing.T) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes wait", sent)
 		}
-		l.Add(frame)
+		l.Enqueue(frame)
 	}
 	if !errors.Is(l.why(), errSlow) || l.waiting != nil {
 		t.Errorf("the link has ended by %v, and keeps %d buffers", l.why(), len(l.waiting))

@@ -87,6 +87,6 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 	}
 	return s.loop.runner.Inline(&saga.Call{
 		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Rules: rules,
-		Client: r.Client, Allowance: r.Allowance,
+		Client: r.Client, Allowance: r.Limits,
 	})
 }

@@ -136,7 +136,7 @@ func TestNothingOvertakesWhatWasPosted(t *testing.T) {
 	}
 	r.command(1, 0, n.request(9, "RPUSH", key(2, 1), "a"))
 	await(t, "a message in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 1 })
-	h.Tell(shard.Func(func(e *engine.Engine) { e.Close(); e.Open(9) }))
+	h.Send(shard.Func(func(e *engine.Engine) { e.Close(); e.Open(9) }))
 	r.command(2, 0, n.request(9, "RPUSH", key(2, 1), "b"))
 	await(t, "messages in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 3 })
 	h.Mailbox.Unlock()

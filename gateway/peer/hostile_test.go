@@ -70,7 +70,7 @@ func TestHostileFrames(t *testing.T) {
 func (n *node) awaitShards() {
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
-		h.Tell(shard.Func(func(*engine.Engine) { close(done) }))
+		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
 		<-done
 	}
 }

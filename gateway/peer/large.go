@@ -19,7 +19,7 @@ func (l *largeFrame) lift(c *netloop.Conn, rest []byte, most int) (consumed int)
 		return 0
 	}
 	size := int(binary.LittleEndian.Uint32(rest))
-	if size > most || size < data.LeastExtent {
+	if size > most || size < data.MinExtentSize {
 		return 0
 	}
 	l.Begin(c, rest, lengthBytes+size, nil)
@@ -53,7 +53,7 @@ func (l *largeFrame) offer(args [][]byte) {
 		return
 	}
 	for _, w := range args {
-		if len(w) >= len(l.extent.Room())/4*3 {
+		if len(w) >= len(l.extent.Bytes())/4*3 {
 			l.extent.Offer(w[:len(w):len(w)])
 		}
 	}

@@ -8,10 +8,10 @@ import (
 
 // A value that is a small part of a frame must not keep the whole frame in memory.
 func TestOnlyWordsThatFillTheFrameAreOffered(t *testing.T) {
-	l := largeFrame{extent: data.NewExtent(10 * data.LeastExtent)}
+	l := largeFrame{extent: data.NewExtent(10 * data.MinExtentSize)}
 	defer l.end()
-	room := l.extent.Room()
-	small, large := room[:data.LeastExtent], room[data.LeastExtent:]
+	room := l.extent.Bytes()
+	small, large := room[:data.MinExtentSize], room[data.MinExtentSize:]
 	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {
 		t.Errorf("offered: the small word %v, the large word %v", data.Offered(small), data.Offered(large))
 	}

@@ -74,15 +74,15 @@ func (s *outboundConn) letGo() {
 	}
 	log := s.conn.Log()
 	if s.net.shared {
-		log.Pass()
+		log.Flush()
 	} else {
 		log.FlushIfLocal() // the loop passes all at the end of its turn
 	}
 	committed := log.Committed()
-	s.out = append(s.out, s.gated.Take(committed)...)
+	s.out = append(s.out, s.gated.Release(committed)...)
 	if !s.gated.Empty() && !s.wakes {
 		s.wakes = true
-		log.Moved(committed, func() {
+		log.NotifyOnCommit(committed, func() {
 			s.conn.PostLoop(func() {
 				s.wakes = false
 				s.markDirty()

@@ -231,7 +231,7 @@ func (n *node) follow(d *directory.Topology, self directory.MemberNumber) {
 	n.node.Follow(&mine)
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
-		h.Tell(shard.Func(func(*engine.Engine) { close(done) }))
+		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
 		<-done
 		await(n.t, "a shard at rest", func() bool { return atRest(h) }) // a busy one answers later than another does
 	}
@@ -373,9 +373,9 @@ func (n *node) local(key string) string {
 	r := n.request(0, "GET", key)
 	out := &reply.Writer{Proto: 2}
 	done := make(chan struct{})
-	run := r.Run(out, time.Now().UnixMilli())
+	run := r.ToEngine(out, time.Now().UnixMilli())
 	run.Done = func() { close(done) }
-	n.node.Env.Shards[n.node.Env.Slots.Shard(r.Slot)].Tell(&run)
+	n.node.Env.Shards[n.node.Env.Slots.Shard(r.Slot)].Send(&run)
 	<-done
 	if run.Refused {
 		return "refused"

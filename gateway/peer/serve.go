@@ -226,8 +226,8 @@ func (s *serving) command(f *frame) error {
 	var start int
 	w.Buf, start = begin(w.Buf, kindReply, f.id)
 	body := len(w.Buf)
-	s.run = r.Run(w, s.now)
-	s.run.Most = s.net.env.Slices.Most
+	s.run = r.ToEngine(w, s.now)
+	s.run.MaxElements = s.net.env.Slices.Most
 	switch ok := h.Mailbox.Invoke(&s.run); {
 	case !ok:
 		s.unlockShard()
@@ -309,7 +309,7 @@ func (s *serving) post(h *shard.Handle, f *frame) {
 		panic("peer: a request changed while it was copied") // it was parsed before
 	}
 	out := &reply.Writer{Proto: own.Proto}
-	run := own.Run(out, s.now)
+	run := own.ToEngine(out, s.now)
 	b := s.bursts.track(own.Burst, s.now)
 	if b != nil {
 		b.posted++
@@ -335,7 +335,7 @@ func (s *serving) post(h *shard.Handle, f *frame) {
 			}
 		})
 	}
-	h.Tell(shard.Func(func(e *engine.Engine) { s.handle(e, &run, generation, h.Index) }))
+	h.Send(shard.Func(func(e *engine.Engine) { s.handle(e, &run, generation, h.Index) }))
 }
 
 // handle runs a posted request. It is called by its shard.
@@ -376,7 +376,7 @@ func (s *serving) leave(f *frame) error {
 	if err != nil {
 		return err
 	}
-	s.net.env.Shards[l.shard].Tell(l.apply(f.kind))
+	s.net.env.Shards[l.shard].Send(l.apply(f.kind))
 	return nil
 }
 

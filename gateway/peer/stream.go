@@ -31,7 +31,7 @@ type outboundConn struct {
 
 	out   []byte // frames that the connection has not been given, from sent on
 	sent  int
-	gated changelog.Held
+	gated changelog.OutputQueue
 	wakes bool // the log will call when more is safe
 	torn  bool // out begins within a frame
 	flown flown

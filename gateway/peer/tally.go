@@ -25,7 +25,7 @@ func (l *Loop) Tally(to directory.MemberNumber, asker Asker, ticket uint64) bool
 func (s *serving) tally(f *frame) {
 	out, start := begin(s.conn.W.Buf, kindReply, f.id)
 	epoch := s.net.env.Topology.Load().Epoch
-	if v, ok := s.net.env.Tally.View(); ok && !s.fenced {
+	if v, ok := s.net.env.Tally.Snapshot(); ok && !s.fenced {
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))
 		out = binary.AppendUvarint(out, v.Changes)
@@ -39,7 +39,7 @@ func (s *serving) tally(f *frame) {
 }
 
 // ReadTally reads an answer to Tally; ok is false if the node could not tell.
-func ReadTally(b []byte) (v engine.TallyView, epoch uint64, ok bool) {
+func ReadTally(b []byte) (v engine.KeyCounts, epoch uint64, ok bool) {
 	next := func() (n uint64) {
 		size := 0
 		if n, size = binary.Uvarint(b); size <= 0 {

@@ -95,7 +95,7 @@ func mayListen(s *session.Session) bool {
 	sub := of(s).subscriber(s)
 	for k := channel; sub != nil && k <= shardChannel; k++ {
 		for name := range sub.topics[k] { // only the session's own loop changes them
-			if !s.User.MayListen([]byte(name), k == pattern) {
+			if !s.User.MayUseChannel([]byte(name), k == pattern) {
 				return false
 			}
 		}

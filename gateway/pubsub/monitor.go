@@ -26,7 +26,7 @@ var monitorSpec = command.Spec{
 	Arity:      1,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKING client"

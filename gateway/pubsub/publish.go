@@ -56,7 +56,7 @@ func publish(k kind) session.LocalHandler {
 			r.Out.Error(why)
 			return
 		}
-		if f := s.Server.Feed; f != nil && f.Wanted() {
+		if f := s.Server.Feed; f != nil && f.Active() {
 			propagateDownstream(f, r)
 		}
 		if r.Tx == nil {
@@ -103,8 +103,8 @@ const messageFraming = 64
 func propagateDownstream(f *feed.Feed, r *session.LocalCall) {
 	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), words.Clone(r.Args[1:])
 	if r.Tx == nil {
-		f.Tell(db, name, args...)
+		f.AddKeyless(db, name, args...)
 	} else {
-		r.Tx.Defer(func() { f.Tell(db, name, args...) })
+		r.Tx.Defer(func() { f.AddKeyless(db, name, args...) })
 	}
 }

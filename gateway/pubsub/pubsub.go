@@ -36,7 +36,7 @@ var pubsubChannelsSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "pattern", Type: command.ArgPattern, Optional: true},
 	},
@@ -64,7 +64,7 @@ var pubsubNumpatSpec = command.Spec{
 	Arity:      2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 }
 
 var pubsubNumsubSpec = command.Spec{
@@ -77,7 +77,7 @@ var pubsubNumsubSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "channel", Type: command.ArgString, Optional: true, Multiple: true},
 	},
@@ -93,7 +93,7 @@ var pubsubShardchannelsSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "pattern", Type: command.ArgPattern, Optional: true},
 	},
@@ -109,7 +109,7 @@ var pubsubShardnumsubSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
-	OfNode:     true,
+	NodeScoped: true,
 	Args: []command.Arg{
 		{Name: "shardchannel", Type: command.ArgString, Optional: true, Multiple: true},
 	},

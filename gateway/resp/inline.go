@@ -13,7 +13,7 @@ func (p *Parser) inline(b []byte, lim *Limits) (int, *ProtocolError) {
 	if newline > 0 && line[newline-1] == '\r' {
 		line = line[:newline-1]
 	}
-	if !words.Cut(line, func(from, to int) { p.spans = append(p.spans, span{from, to}) }) {
+	if !words.SplitInPlace(line, func(from, to int) { p.spans = append(p.spans, span{from, to}) }) {
 		return 0, ErrUnbalanced
 	}
 	p.rewind()

@@ -131,7 +131,7 @@ func (srv *Server) hear(content []byte) (out []byte, err error) {
 		}
 	}()
 	number, args, err := parseQuestion(content)
-	info := srv.Table.Numbered(number)
+	info := srv.Table.ByNumber(number)
 	if err != nil || info == nil || srv.commands[info.ID].Here == nil {
 		return nil, errQuestion
 	}

@@ -13,7 +13,7 @@ import (
 
 // tag completes a request with what its node needs to know about the ticket.
 func (f *inflight) tag(r *wire.Request, a *awaited) {
-	if r.Allowance = a.allowance; f.s.Replies.len() > 1 {
+	if r.Limits = a.allowance; f.s.Replies.len() > 1 {
 		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
 	}
 }

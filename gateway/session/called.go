@@ -103,7 +103,7 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 			if bytes.ContainsAny(code, "\r\n") {
 				return errCalled
 			}
-			c := saga.ScriptCall{Cmd: srv.Table.Numbered(number), Failed: outcome&calledFailed != 0, Rejected: outcome&calledRejected != 0}
+			c := saga.ScriptCall{Cmd: srv.Table.ByNumber(number), Failed: outcome&calledFailed != 0, Rejected: outcome&calledRejected != 0}
 			if size > 0 {
 				c.Error = append(append([]byte{'-'}, code...), "\r\n"...)
 			}

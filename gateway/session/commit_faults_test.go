@@ -58,7 +58,7 @@ func TestTransactionIsWholeAfterEachNodeWasDown(t *testing.T) {
 	first.send(words("MSET", local, "written", remote, "written"))
 	tr.await("the remote participant", func() bool {
 		locked := make(chan bool)
-		tr.nodes[1].Node.Env.Shards[1].Tell(shard.Func(func(e *engine.Engine) { locked <- e.AnyLocked() }))
+		tr.nodes[1].Node.Env.Shards[1].Send(shard.Func(func(e *engine.Engine) { locked <- e.AnyLocked() }))
 		return <-locked
 	})
 

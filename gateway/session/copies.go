@@ -68,7 +68,7 @@ func (s *Session) detach() {
 // clientOf returns what shards are to know of who sends the next command.
 func (s *Session) engineClient() engine.Client {
 	who, t := engine.Client{ID: s.ID}, s.Tracking
-	who.Untouched = s.NoTouch
+	who.NoTouch = s.NoTouch
 	if t != nil {
 		who.Tracks = !t.Broadcast && (!t.OptIn || s.Caching) && (!t.OptOut || !s.Caching)
 		who.NoLoop = t.NoLoop

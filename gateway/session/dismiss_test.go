@@ -30,7 +30,7 @@ func TestDismissWaitsForReplies(t *testing.T) {
 	tr := newTroupe(t, 2, false)
 	slow, quiet, busy := tr.dial(0), tr.dial(0), make(chan struct{})
 	quiet.expect("MULTI", "+OK")
-	tr.nodes[1].Node.Env.Shards[1].Tell(shard.Func(func(*engine.Engine) {
+	tr.nodes[1].Node.Env.Shards[1].Send(shard.Func(func(*engine.Engine) {
 		close(busy)
 		_, _ = quiet.value() // until it is closed
 		time.Sleep(200 * time.Millisecond)

@@ -67,7 +67,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	req := &s.w.req
 	*req = engine.Request{
 		Cmd: info, DB: s.DB, Slot: in, Key: key, Args: args, Out: out, Now: s.w.clock(),
-		Client: client, Most: env.Slices.Most,
+		Client: client, MaxElements: env.Slices.Most,
 	}
 	if d := s.inflight.topo; d != nil {
 		req.Epoch = d.Assignments[h.Index].Epoch

@@ -260,7 +260,7 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	a := f.s.Replies.find(r.ticket)
 	f.tell(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
-		Client: r.client, Allowance: a.allowance,
+		Client: r.client, Limits: a.allowance,
 	}, r.ticket)
 	f.departed(a)
 	return "", true

@@ -119,7 +119,7 @@ func (tr *troupe) change(f func(d *directory.Topology)) {
 // settle waits until a node's shard has done what it was told.
 func (tr *troupe) settle(i, index int) {
 	done := make(chan struct{})
-	tr.nodes[i].Node.Env.Shards[index].Tell(shard.Func(func(*engine.Engine) { close(done) }))
+	tr.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
 	<-done
 }
 

@@ -83,7 +83,7 @@ func (h *handovers) due() (due []func()) {
 // behind calls f once a shard has done what it was told so far: at once if it is idle.
 func behind(h *shard.Handle, f func()) {
 	if !h.Mailbox.TryLock() {
-		h.Tell(shard.Func(func(*engine.Engine) { f() }))
+		h.Send(shard.Func(func(*engine.Engine) { f() }))
 		return
 	}
 	h.Mailbox.Unlock()

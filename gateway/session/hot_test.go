@@ -192,7 +192,7 @@ func TestRulesDoNotAllocate(t *testing.T) {
 // restrict applies rules to the default user.
 func restrict(t testing.TB, c *client, rules string) {
 	l := *c.server.Limits.Load()
-	d := l.Users.Draft(acl.Grammar{Table: c.server.Table})
+	d := l.Users.Draft(acl.RuleContext{Table: c.server.Table})
 	if err := d.Set(acl.DefaultName, strings.Fields(rules)); err != nil {
 		t.Fatal(err)
 	}

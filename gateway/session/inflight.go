@@ -153,7 +153,7 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 func (f *inflight) postTo(h *shard.Handle, req *engine.Request) {
 	f.s.Server.Stats.Posted.Add(1)
 	own := *req
-	own.Args, own.Most = words.Clone(req.Args), 0
+	own.Args, own.MaxElements = words.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)
 	own.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
 	f.s.Replies.hold()                            // on one node a client's commands run one after the other
@@ -182,5 +182,5 @@ func (f *inflight) tell(h *shard.Handle, own *engine.Request, ticket uint64) {
 			done()
 		}
 	}
-	h.Tell(own)
+	h.Send(own)
 }

@@ -83,7 +83,7 @@ func (srv *Server) Scarce(flags command.Flag) reply.Error {
 // shard whose mailbox the caller owns, or nil.
 func (srv *Server) outOfMemory(locked *shard.Handle) bool {
 	m := srv.Env.Memory
-	return m.Over() && m.MakeRoom(locked, &srv.Env.Config.Load().Eviction) == shard.NoRoom
+	return m.OverLimit() && m.Reclaim(locked, &srv.Env.Config.Load().Eviction) == shard.OutOfMemory
 }
 
 // forbids returns the error for commands with these flags if not all keys of the cluster have enough copies, or the disk takes
@@ -280,7 +280,7 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 			h.Mailbox.Invoke(shard.Func(f))
 			h.Mailbox.Unlock()
 		} else {
-			h.Tell(shard.Func(f))
+			h.Send(shard.Func(f))
 		}
 	}
 }
@@ -295,6 +295,6 @@ func (srv *Server) WatchScripts(now int64) {
 		srv.broadcastBusy(busy)
 	}
 	if srv.Env.Running.Busy() {
-		srv.EachShard((*engine.Engine).Expel) // who waits for its keys hears of it
+		srv.EachShard((*engine.Engine).RejectWaiters) // who waits for its keys hears of it
 	}
 }

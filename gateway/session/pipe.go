@@ -34,7 +34,7 @@ type awaited struct {
 	sent     bool // the command was sent to its shard
 	deferred bool // it waits until the client has read earlier replies, see peer.Asker
 	// allowance is engine.Probation if the command was in flight when the connection to its node broke.
-	allowance engine.Allowance
+	allowance engine.LimitClass
 	deadline  time.Time // for finding the shard, if it was not where the directory said
 	timing    *timing   // nil: it is not timed
 	tell      func()    // ends its batch, see Copies.Batch; nil: it has none

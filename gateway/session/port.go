@@ -66,7 +66,7 @@ func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloo
 		return nil
 	}
 	limits := srv.Limits.Load()
-	if limits.ProtectedMode && limits.Users.Open() && srv.NonLoopback && !trusted {
+	if limits.ProtectedMode && limits.Users.NoAuthRequired() && srv.NonLoopback && !trusted {
 		srv.Stats.Rejected.Add(1)
 		c.W.Error(cmp.Or(srv.Loading(), errProtected)) // the cluster may have a password
 		return nil
@@ -111,4 +111,4 @@ func (p *Port) Setting(name string) (value string, ok bool) {
 }
 
 // OfNode tells whether a command at this port concerns this node alone.
-func (p *Port) OfNode(cmd *command.Info) bool { return p.Cluster && cmd.OfNode }
+func (p *Port) OfNode(cmd *command.Info) bool { return p.Cluster && cmd.NodeScoped }

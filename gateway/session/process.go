@@ -99,7 +99,7 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 	switch loading := s.Server.Loading(); {
 	case err.Silent():
 		s.Server.Stats.QueryDisconnects.Add(1)
-	case unauth && loading != "" && s.input.settings.Users.Open(): // the cluster may want no password, so the client is to try again
+	case unauth && loading != "" && s.input.settings.Users.NoAuthRequired(): // the cluster may want no password, so the client is to try again
 		s.Conn.W.Error(loading)
 	default:
 		s.Conn.W.Buf = err.AppendReply(s.Conn.W.Buf)
@@ -150,7 +150,7 @@ func errSubscribed(name string) reply.Error {
 // resolve finds the command that args name, or the error with which it is refused.
 func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	info := s.Server.Table.Lookup(args[0])
-	if info == nil || len(info.Subs()) > 0 || !info.AdmitsArity(len(args)) {
+	if info == nil || len(info.Subs()) > 0 || !info.AcceptsArgCount(len(args)) {
 		var err reply.Error
 		if info, err = s.Server.Table.Resolve(args); err != "" {
 			return info, err
@@ -159,7 +159,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	switch {
 	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn):
 		return info, errDebugRefused
-	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.Open():
+	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.NoAuthRequired():
 		return info, reply.ErrNoAuth
 	case s.tx.queue != nil && info.Flags&command.NoMulti != 0:
 		return info, errNotInMulti

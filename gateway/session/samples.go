@@ -73,7 +73,7 @@ func (srv *Server) recordHistory(now int64) {
 	}
 	ran := make([]uint64, len(srv.Env.Shards))
 	for i, h := range srv.Env.Shards {
-		ran[i] = h.Engine.Ran.Load()
+		ran[i] = h.Engine.CommandCount.Load()
 	}
 	srv.Samples.Work.Look(ran, float64(max(now-before.at, 1))/1000)
 	m := figures.Moment{}

@@ -99,7 +99,7 @@ func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
 // restore sets the settings of a new connection.
 func (s *Session) restore() {
 	users := s.Server.Limits.Load().Users
-	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.Open() && s.Server.Loading() == ""}
+	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.NoAuthRequired() && s.Server.Loading() == ""}
 	s.Conn.W.Proto = reply.RESP2
 	s.public.mu.Lock()
 	if s.public.info.Authed || s.public.info.authStart == 0 { // RESET must not extend the time to authenticate
@@ -125,7 +125,7 @@ func (s *Session) Refresh() {
 	if l != s.input.settings && !s.posts.closed.Load() {
 		s.refreshUser(l.Users)
 	}
-	s.input.refresh(l, s.Authed || l.Users.Open() && s.Server.Loading() == "")
+	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && s.Server.Loading() == "")
 }
 
 // Info describes the session. It may be called from any goroutine.

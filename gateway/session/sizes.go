@@ -35,7 +35,7 @@ type sized struct {
 type nodeTally struct {
 	node  directory.MemberNumber
 	epoch uint64
-	view  engine.TallyView
+	view  engine.KeyCounts
 }
 
 // maxLooks is how often tallies are looked at for one DBSIZE.
@@ -71,7 +71,7 @@ func (z *sizes) look() {
 				z.left++
 			}
 		case !w.fenced:
-			if v, ok := w.srv.Env.Tally.View(); ok {
+			if v, ok := w.srv.Env.Tally.Snapshot(); ok {
 				n.epoch, n.view = d.Epoch, v
 			}
 		}

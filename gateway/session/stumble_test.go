@@ -31,7 +31,7 @@ func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
 func (tr *troupe) trip(i int, key string) {
 	tr.t.Helper()
 	index := tr.nodes[i].Node.Env.ShardOf([]byte(key))
-	tr.nodes[i].Node.Env.Shards[index].Tell(shard.Func(func(e *engine.Engine) {
+	tr.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, tripwire{}
 	}))
 	tr.settle(i, index)

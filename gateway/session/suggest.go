@@ -9,7 +9,7 @@ import (
 func (srv *Server) Target() suggest.Target {
 	t := srv.Ports.Target
 	if limits := srv.Limits.Load(); limits != nil && limits.Users != nil {
-		t.Password = !limits.Users.Open()
+		t.Password = !limits.Users.NoAuthRequired()
 	}
 	return t
 }

@@ -13,7 +13,7 @@ const (
 // unauthenticatedBefore reports whether the client has been without authentication since before this time, in Unix
 // milliseconds, although the node requires it.
 func (i *ClientInfo) unauthenticatedBefore(l *Limits, at int64) bool {
-	return !i.Authed && i.authStart < at && !l.Users.Open()
+	return !i.Authed && i.authStart < at && !l.Users.NoAuthRequired()
 }
 
 // authExpired reports whether the client has exceeded auth-timeout. now is in Unix milliseconds.

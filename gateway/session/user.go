@@ -91,7 +91,7 @@ func (srv *Server) UsersChanged() {
 // followUser gives a session its user's present rules. It closes the connection if the user was deleted or may not have its
 // subscriptions any more. A command that may be the one that deleted the user is answered first.
 func (s *Session) refreshUser(users *acl.Users) {
-	s.User = users.Now(s.User)
+	s.User = users.Current(s.User)
 	switch deleted := s.User == acl.Nobody; {
 	case deleted && s.last != nil && (s.last.Spec == &execSpec || isACL(s.last)):
 		s.closeDeletedUser()
@@ -116,9 +116,9 @@ func (s *Session) revalidateLogin(users *acl.Users) {
 		return
 	}
 	now := users.Find(s.User.Name)
-	stale := s.Authed && (now == nil || now.Login() != s.User.Login())
+	stale := s.Authed && (now == nil || now.LoginRules() != s.User.LoginRules())
 	if s.User = now; stale || !s.Authed {
-		s.User, s.Authed = users.Default, users.Open()
+		s.User, s.Authed = users.Default, users.NoAuthRequired()
 	}
 	if stale || (s.Monitors || s.Subs > 0 || s.Tracking != nil) && (!s.Authed || s.User.Restricted) {
 		s.public.killed.Store(true)

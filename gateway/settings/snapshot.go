@@ -117,7 +117,7 @@ func (s *Store) engine() *engine.Config {
 		StreamMaxBytes:   int(s.number("stream-node-max-bytes")),
 		TrackedKeys:      s.number("tracking-table-max-keys"),
 		Notify:           engine.Class(s.number("notify-keyspace-events")),
-		Aging: keyspace.Aging{
+		AccessPolicy: keyspace.AccessPolicy{
 			LFU: lfu, NoExpiry: follows,
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
 		},

@@ -57,7 +57,7 @@ func (x *Service) startSource(name string, streams bool) error {
 	ctx, cancel := context.WithCancel(x.ctx)
 	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdle, cancel)}
 	if streams {
-		s.reader = sync.OnceValue(x.feed.Read)
+		s.reader = sync.OnceValue(x.feed.NewReader)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (x *Service) startSource(name string, streams bool) error {
 		h.Call(func(e *engine.Engine) {
 			if !e.Closed() {
 				w := &shardScan{shard: h, going: engine.NewSnapshotScan(e)}
-				w.going.Moment, w.going.Reached = name, func() bool { return s.reached(w, e) }
+				w.going.SnapshotID, w.going.OnSnapshotPoint = name, func() bool { return s.reached(w, e) }
 				s.scans = append(s.scans, w)
 			}
 		})
@@ -86,7 +86,7 @@ func (x *Service) startSource(name string, streams bool) error {
 
 // reached ends a walk and begins the shard's feed. It runs on the shard, while one saga has locked all keys of the cluster.
 func (s *source) reached(w *shardScan, e *engine.Engine) (exact bool) {
-	exact = !w.going.Gone() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
+	exact = !w.going.Invalidated() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
 	w.going.End()
 	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
 	if w.going = nil; exact && s.reader != nil {
@@ -112,7 +112,7 @@ func (s *source) answer(what request) []byte {
 	case what == askMoment:
 		s.unsent = s.appendMoment(nil)
 	case what == askFeed && s.reader != nil:
-		s.unsent, err = s.reader().Take()
+		s.unsent, err = s.reader().Drain()
 	case what == askEnd:
 		s.unsent = nil
 		s.cancel()
@@ -139,10 +139,10 @@ func (s *source) copy() (response []byte, err error) {
 			switch {
 			case w.going == nil:
 				ops, w.rest = w.rest, nil
-			case w.going.Gone():
+			case w.going.Invalidated():
 				err = shard.ErrGone
 			default:
-				if ops, _ = w.going.Next(scanChunk, false); w.going.Left() > 0 {
+				if ops, _ = w.going.Next(scanChunk, false); w.going.Remaining() > 0 {
 					response[0] = 0
 				}
 			}
@@ -212,7 +212,7 @@ func (s *source) end(name string) {
 	if s.reader != nil {
 		s.reader().Close()
 		s.x.srv.EachShard(func(e *engine.Engine) {
-			if !s.x.feed.Wanted() {
+			if !s.x.feed.Active() {
 				e.EndFeed()
 			}
 		})

@@ -20,7 +20,7 @@ const (
 // command in its order, and in one message to who follows prefixes.
 type batches struct {
 	tracked atomic.Bool // the node has clients that keep copies
-	flush   func(changes, wide []engine.Change)
+	flush   func(changes, wide []engine.Invalidation)
 
 	mu   sync.Mutex
 	of   map[string]place // by key
@@ -41,7 +41,7 @@ type place struct {
 
 // placed is a change, the index of its key, and whether it is for clients that follow prefixes or for its readers.
 type placed struct {
-	engine.Change
+	engine.Invalidation
 	at   int
 	wide bool
 }
@@ -84,7 +84,7 @@ func (s *batches) open(keys []string) *batch {
 }
 
 // keep takes the changes of keys that are in batches, and returns the others.
-func (s *batches) keep(changes []engine.Change, wide bool) (others []engine.Change) {
+func (s *batches) keep(changes []engine.Invalidation, wide bool) (others []engine.Invalidation) {
 	if !s.some.Load() {
 		return changes
 	}
@@ -101,7 +101,7 @@ func (s *batches) keep(changes []engine.Change, wide bool) (others []engine.Chan
 }
 
 // close ends a batch and returns its changes in the order of its keys.
-func (s *batches) close(b *batch) (changes, wide []engine.Change) {
+func (s *batches) close(b *batch) (changes, wide []engine.Invalidation) {
 	s.mu.Lock()
 	for _, key := range b.keys {
 		delete(s.of, key)
@@ -111,9 +111,9 @@ func (s *batches) close(b *batch) (changes, wide []engine.Change) {
 	slices.SortStableFunc(b.changes, func(a, b placed) int { return cmp.Compare(a.at, b.at) })
 	for _, c := range b.changes {
 		if c.wide {
-			wide = append(wide, c.Change)
+			wide = append(wide, c.Invalidation)
 		} else {
-			changes = append(changes, c.Change)
+			changes = append(changes, c.Invalidation)
 		}
 	}
 	return changes, wide

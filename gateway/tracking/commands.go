@@ -147,7 +147,7 @@ func parse(args [][]byte, mode *session.Tracking) reply.Error {
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch word := args[i]; {
-		case engine.IsWord(word, "REDIRECT") && more:
+		case engine.IsKeyword(word, "REDIRECT") && more:
 			if i++; mode.Redirect != 0 {
 				return errOneRedirect
 			}
@@ -158,15 +158,15 @@ func parse(args [][]byte, mode *session.Tracking) reply.Error {
 			if mode.Redirect = uint64(id); id <= 0 {
 				return errNoClient
 			}
-		case engine.IsWord(word, "BCAST"):
+		case engine.IsKeyword(word, "BCAST"):
 			mode.Broadcast = true
-		case engine.IsWord(word, "OPTIN"):
+		case engine.IsKeyword(word, "OPTIN"):
 			mode.OptIn = true
-		case engine.IsWord(word, "OPTOUT"):
+		case engine.IsKeyword(word, "OPTOUT"):
 			mode.OptOut = true
-		case engine.IsWord(word, "NOLOOP"):
+		case engine.IsKeyword(word, "NOLOOP"):
 			mode.NoLoop = true
-		case engine.IsWord(word, "PREFIX") && more:
+		case engine.IsKeyword(word, "PREFIX") && more:
 			i++
 			mode.Prefixes = append(mode.Prefixes, string(args[i]))
 		default:
@@ -178,7 +178,7 @@ func parse(args [][]byte, mode *session.Tracking) reply.Error {
 
 // begin obeys the command. found tells that the client is on another node that is to be told in place of this one.
 func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, found bool) {
-	on := engine.IsWord(r.Args[2], "ON")
+	on := engine.IsKeyword(r.Args[2], "ON")
 	switch {
 	case mode.Redirect != 0 && !found && s.Server.ClientByID(mode.Redirect) == nil:
 		r.Out.Error(errNoClient)
@@ -188,7 +188,7 @@ func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, fou
 			r.Out.Error(err)
 			return
 		}
-	case !engine.IsWord(r.Args[2], "OFF"):
+	case !engine.IsKeyword(r.Args[2], "OFF"):
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
@@ -282,13 +282,13 @@ func overlap(prefix, which, other string) reply.Error {
 
 func caching(s *session.Session, r *session.LocalCall) {
 	t := s.Tracking
-	yes := engine.IsWord(r.Args[2], "YES")
+	yes := engine.IsKeyword(r.Args[2], "YES")
 	switch {
 	case t == nil:
 		r.Out.Error(errCaching)
 	case yes && !t.OptIn:
 		r.Out.Error(errCachingYes)
-	case !yes && !engine.IsWord(r.Args[2], "NO"):
+	case !yes && !engine.IsKeyword(r.Args[2], "NO"):
 		r.Out.Error(reply.ErrSyntax)
 	case !yes && !t.OptOut:
 		r.Out.Error(errCachingNo)

@@ -33,8 +33,8 @@ var errMalformed = errors.New("malformed message about clients' copies")
 // message is what was received.
 type message struct {
 	forget     bool
-	changes    []engine.Change
-	wide       []engine.Change // for clients that follow prefixes
+	changes    []engine.Invalidation
+	wide       []engine.Invalidation // for clients that follow prefixes
 	redirected []redirected
 	follows    bool // the sender has told its prefixes
 	prefixes   []string
@@ -53,12 +53,12 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 }
 
 // appendChange appends a change with those of its readers that are connected to a node, n in number.
-func appendChange(b []byte, c *engine.Change, wide bool, to directory.MemberNumber, n int) []byte {
+func appendChange(b []byte, c *engine.Invalidation, wide bool, to directory.MemberNumber, n int) []byte {
 	kind := recordChange
 	if wide {
 		kind = recordWide
 	}
-	b = appendText(binary.AppendUvarint(append(b, kind), c.By), c.Key)
+	b = appendText(binary.AppendUvarint(append(b, kind), c.Writer), c.Key)
 	b = binary.AppendUvarint(b, uint64(n))
 	for _, id := range c.Readers {
 		if nodeOf(id) == to {
@@ -132,7 +132,7 @@ func (m *message) parse(b []byte) error {
 		case recordForget:
 			m.forget = true
 		case recordChange, recordWide:
-			c := engine.Change{By: in.uint(), Key: []byte(in.text())}
+			c := engine.Invalidation{Writer: in.uint(), Key: []byte(in.text())}
 			for range in.count() {
 				c.Readers = append(c.Readers, in.uint())
 			}

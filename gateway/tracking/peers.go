@@ -152,7 +152,7 @@ func (n *node) push(t *Tracker) {
 }
 
 // appendChanges appends the changes that concern clients of a node.
-func (n *node) appendChanges(b []byte, changes []engine.Change) []byte {
+func (n *node) appendChanges(b []byte, changes []engine.Invalidation) []byte {
 	for i := range changes {
 		c := &changes[i]
 		readers := 0
@@ -161,7 +161,7 @@ func (n *node) appendChanges(b []byte, changes []engine.Change) []byte {
 				readers++
 			}
 		}
-		if wide := !c.Forgotten && n.wants(c.Key); wide || readers > 0 {
+		if wide := !c.Evicted && n.wants(c.Key); wide || readers > 0 {
 			b = appendChange(b, c, wide, n.number, readers)
 		}
 	}

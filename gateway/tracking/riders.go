@@ -16,7 +16,7 @@ func (r Riders) node(number directory.MemberNumber) *node {
 
 // Board implements peer.Riders.
 func (r Riders) Board(to directory.MemberNumber) bool {
-	if r.Tracker.Keys.Load() == 0 && !r.Tracker.All.Load() {
+	if r.Tracker.Keys.Load() == 0 && !r.Tracker.Broadcast.Load() {
 		return false
 	}
 	r.Tracker.boarded[to].Add(1)

@@ -38,7 +38,7 @@ func New() *Tracker {
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		nodes: map[directory.MemberNumber]*node{},
 	}
-	t.Tell, t.flush = t.tell, t.tellClients
+	t.Invalidate, t.flush = t.tell, t.tellClients
 	return t
 }
 
@@ -200,7 +200,7 @@ func broken(s *session.Session, mode *session.Tracking) {
 }
 
 // tell implements engine.Tracking.
-func (t *Tracker) tell(changes []engine.Change) {
+func (t *Tracker) tell(changes []engine.Invalidation) {
 	t.here(changes, changes)
 	for _, n := range t.others() {
 		n.add(t, func(b []byte) []byte { return n.appendChanges(b, changes) })
@@ -209,18 +209,18 @@ func (t *Tracker) tell(changes []engine.Change) {
 
 // here tells clients of this node of changes of keys that they have read, or whose prefix they follow.
 // Changes of the keys of its sagas wait for these to end.
-func (t *Tracker) here(changes, wide []engine.Change) {
+func (t *Tracker) here(changes, wide []engine.Invalidation) {
 	t.tellClients(t.batches.keep(changes, false), t.batches.keep(wide, true))
 }
 
-func (t *Tracker) tellClients(changes, wide []engine.Change) {
+func (t *Tracker) tellClients(changes, wide []engine.Invalidation) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for i := range changes {
 		c := &changes[i]
 		for _, id := range c.Readers {
 			s := t.byID[id]
-			if mode := t.clients[s]; mode != nil && !mode.Broadcast && (c.By != id || !mode.NoLoop) {
+			if mode := t.clients[s]; mode != nil && !mode.Broadcast && (c.Writer != id || !mode.NoLoop) {
 				t.send(s, mode, []string{string(c.Key)})
 			}
 		}
@@ -229,7 +229,7 @@ func (t *Tracker) tellClients(changes, wide []engine.Change) {
 }
 
 // broadcast tells the clients that follow prefixes, each in one message for each of its prefixes.
-func (t *Tracker) broadcast(changes []engine.Change) {
+func (t *Tracker) broadcast(changes []engine.Invalidation) {
 	for _, s := range t.wide {
 		mode := t.clients[s]
 		for _, prefix := range mode.Prefixes {
@@ -237,7 +237,7 @@ func (t *Tracker) broadcast(changes []engine.Change) {
 			seen := map[string]bool{}
 			for i := range changes {
 				c := &changes[i]
-				if c.Forgotten || c.By == s.ID && mode.NoLoop || !hasPrefix(c.Key, prefix) || seen[string(c.Key)] {
+				if c.Evicted || c.Writer == s.ID && mode.NoLoop || !hasPrefix(c.Key, prefix) || seen[string(c.Key)] {
 					continue
 				}
 				key := string(c.Key)
@@ -263,7 +263,7 @@ func (t *Tracker) refollow(then func()) {
 		all = all || n.follows()
 	}
 	t.mu.RUnlock()
-	if t.All.Swap(all) == all {
+	if t.Broadcast.Swap(all) == all {
 		then()
 		return
 	}

@@ -28,7 +28,7 @@ type Stats struct {
 	Used, Resident            int64 // see engine.Weights
 	Waiting, Watched, Garbage int
 	DBs                       [keyspace.Databases]DB
-	Tracked, Copies           uint64 // keys of which clients have copies, and how many these are
+	TrackedKeys, TrackedItems uint64 // keys of which clients have copies, and how many these are
 
 	reports []engine.CounterReport // one for each node; History turns them into totals
 }
@@ -54,7 +54,7 @@ func (f *Stats) Write(w *reply.Writer) {
 	w.Array(fixedStatCount + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
 	for _, n := range [fixedStatCount]int64{
 		int64(f.Changes), f.Used, f.Resident, int64(f.Waiting), int64(f.Watched), int64(f.Garbage),
-		int64(f.Tracked), int64(f.Copies), int64(report.Node), int64(report.Resets),
+		int64(f.TrackedKeys), int64(f.TrackedItems), int64(report.Node), int64(report.Resets),
 	} {
 		w.Int(n)
 	}
@@ -75,17 +75,17 @@ const fixedStatCount = 10
 // AddEngine adds the figures of a shard that the caller has to itself. Means are
 // weighed by the keys that they are of.
 func (f *Stats) AddEngine(e *engine.Engine) {
-	watched, waiting := e.Crowd()
+	watched, waiting := e.WatchedAndBlocked()
 	f.Changes += e.Changes
 	f.AddReport(e.CounterReport())
-	used, held := e.MemoryUsage()
+	used, resident := e.MemoryUsage()
 	f.Used += used
-	f.Resident += held
+	f.Resident += resident
 	f.Waiting += waiting
 	f.Watched += watched
 	f.Garbage += e.KS.GarbageLen()
-	tracked, copies := e.TrackingStats()
-	f.Tracked, f.Copies = f.Tracked+uint64(tracked), f.Copies+uint64(copies)
+	tracked, items := e.TrackingStats()
+	f.TrackedKeys, f.TrackedItems = f.TrackedKeys+uint64(tracked), f.TrackedItems+uint64(items)
 	for db := range f.DBs {
 		if n := e.KS.Len(db); n > 0 {
 			f.DBs[db].add(int64(n), int64(e.KS.Volatile(db)), e.KS.AverageTTL(db))
@@ -94,17 +94,17 @@ func (f *Stats) AddEngine(e *engine.Engine) {
 }
 
 // Add is AddEngine for the reply of ~figures.
-func (f *Stats) Add(answer []byte) {
+func (f *Stats) AddReply(encoded []byte) {
 	var n []int64
-	reply.Elements(answer, func(v reply.Value) { n = append(n, v.Int) })
+	reply.Elements(encoded, func(v reply.Value) { n = append(n, v.Int) })
 	f.Changes += uint64(n[0])
 	f.Used += n[1]
 	f.Resident += n[2]
 	for i, to := range []*int{&f.Waiting, &f.Watched, &f.Garbage} {
 		*to += int(n[3+i])
 	}
-	f.Tracked += uint64(n[6])
-	f.Copies += uint64(n[7])
+	f.TrackedKeys += uint64(n[6])
+	f.TrackedItems += uint64(n[7])
 	for i := range f.DBs {
 		d := n[fixedStatCount+3*i:]
 		f.DBs[i].add(d[0], d[1], d[2])

@@ -45,7 +45,7 @@ func bitcount(c *engine.Ctx) {
 	}
 	var scratch [20]byte
 	val := text(c, r, &scratch)
-	if c.Long(len(val) / bytesAsRead) {
+	if c.ExceedsBudget(len(val) / bytesPerElementCost) {
 		return
 	}
 	switch len(c.Args) {
@@ -80,14 +80,14 @@ func countRange(c *engine.Ctx, val []byte) {
 }
 
 // bytesAsRead is how many bytes are looked at in the time in which an element of a collection is read.
-const bytesAsRead = 256
+const bytesPerElementCost = 256
 
 // bitsPerUnit reads BIT or BYTE, which counts if it is not there, at argument i.
 func bitsPerUnit(c *engine.Ctx, i int) (unit int64, ok bool) {
 	switch {
-	case i >= len(c.Args) || c.Is(i, "BYTE"):
+	case i >= len(c.Args) || c.ArgIs(i, "BYTE"):
 		return 8, true
-	case c.Is(i, "BIT"):
+	case c.ArgIs(i, "BIT"):
 		return 1, true
 	}
 	c.Out.Error(reply.ErrSyntax)

@@ -88,7 +88,7 @@ type overflowMode byte
 const (
 	wrapAround overflowMode = iota
 	saturate
-	refuse
+	failOnOverflow
 )
 
 // fieldOp is one operation of BITFIELD.
@@ -102,14 +102,14 @@ type fieldOp struct {
 }
 
 // usualOps is how many operations are kept without allocating.
-const usualOps = 8
+const inlineOps = 8
 
 func bitfield(c *engine.Ctx) { runFields(c, false) }
 
 func bitfieldRO(c *engine.Ctx) { runFields(c, true) }
 
 func runFields(c *engine.Ctx, readOnly bool) {
-	var buf [usualOps]fieldOp
+	var buf [inlineOps]fieldOp
 	ops, ok := parseFields(c, buf[:0])
 	if !ok {
 		return
@@ -120,7 +120,7 @@ func runFields(c *engine.Ctx, readOnly bool) {
 			last = max(last, op.at+int64(op.width)-1)
 		}
 	}
-	longer := false
+	grew := false
 	switch {
 	case last < 0:
 		_, ok = c.FindString()
@@ -128,7 +128,7 @@ func runFields(c *engine.Ctx, readOnly bool) {
 		c.Out.Error(errOnlyGet)
 		return
 	default:
-		_, longer, ok = stretch(c, last)
+		_, grew, ok = growToBit(c, last)
 	}
 	if !ok {
 		return
@@ -136,7 +136,7 @@ func runFields(c *engine.Ctx, readOnly bool) {
 	changed := false
 	c.Out.Array(len(ops))
 	for i := range ops {
-		if ops[i].run(c, longer) {
+		if ops[i].run(c, grew) {
 			changed = true
 		}
 	}
@@ -147,29 +147,29 @@ func runFields(c *engine.Ctx, readOnly bool) {
 
 // run carries out one operation, replies, and tells whether it wrote something
 // new; in a string that was just made longer that is anything.
-func (op *fieldOp) run(c *engine.Ctx, longer bool) (changed bool) {
+func (op *fieldOp) run(c *engine.Ctx, grew bool) (changed bool) {
 	var scratch [20]byte
-	was := op.read(text(c, c.Find(), &scratch))
+	old := op.read(text(c, c.Find(), &scratch))
 	if op.verb == fieldGet {
-		c.Out.Int(was)
+		c.Out.Int(old)
 		return false
 	}
-	base, delta := was, op.operand
+	base, delta := old, op.operand
 	if op.verb == fieldSet {
 		base, delta = op.operand, 0
 	}
 	sum, fits := op.add(base, delta)
-	if !fits && op.overflow == refuse {
+	if !fits && op.overflow == failOnOverflow {
 		c.Out.Null()
 		return false
 	}
 	if op.verb == fieldSet {
-		c.Out.Int(was)
+		c.Out.Int(old)
 	} else {
 		c.Out.Int(sum)
 	}
-	if sum == was {
-		return longer
+	if sum == old {
+		return grew
 	}
 	writeBits(edit(c, op.at, op.width), op.at, op.width, uint64(sum))
 	return true
@@ -209,16 +209,16 @@ func (op *fieldOp) addUnsigned(value uint64, delta int64) (sum int64, fits bool)
 // number far below a field's least one saturates to its greatest.
 func (op *fieldOp) addSigned(value, delta int64) (sum int64, fits bool) {
 	limit := int64(math.MaxInt64) >> (64 - op.width)
-	least := -limit - 1
-	room, depth := limit-value, least-value
+	lowest := -limit - 1
+	maxDelta, minDelta := limit-value, lowest-value
 	narrow := op.width < 64
-	over := value > limit || (narrow || value >= 0 && delta > 0) && delta > room
-	under := !over && (value < least || (narrow || value < 0 && delta < 0) && delta < depth)
+	over := value > limit || (narrow || value >= 0 && delta > 0) && delta > maxDelta
+	under := !over && (value < lowest || (narrow || value < 0 && delta < 0) && delta < minDelta)
 	switch {
 	case op.overflow == saturate && over:
 		return limit, false
 	case op.overflow == saturate && under:
-		return least, false
+		return lowest, false
 	}
 	return (value + delta) << (64 - op.width) >> (64 - op.width), !over && !under
 }
@@ -230,12 +230,12 @@ func parseFields(c *engine.Ctx, ops []fieldOp) ([]fieldOp, bool) {
 		operands := 2
 		left := len(c.Args) - i - 1
 		switch {
-		case c.Is(i, "GET") && left >= 2:
-		case c.Is(i, "SET") && left >= 3:
+		case c.ArgIs(i, "GET") && left >= 2:
+		case c.ArgIs(i, "SET") && left >= 3:
 			op.verb, operands = fieldSet, 3
-		case c.Is(i, "INCRBY") && left >= 3:
+		case c.ArgIs(i, "INCRBY") && left >= 3:
 			op.verb, operands = fieldIncrBy, 3
-		case c.Is(i, "OVERFLOW") && left >= 1:
+		case c.ArgIs(i, "OVERFLOW") && left >= 1:
 			var ok bool
 			if mode, ok = parseOverflow(c, i+1); !ok {
 				return nil, false
@@ -257,12 +257,12 @@ func parseFields(c *engine.Ctx, ops []fieldOp) ([]fieldOp, bool) {
 
 func parseOverflow(c *engine.Ctx, i int) (mode overflowMode, ok bool) {
 	switch {
-	case c.Is(i, "WRAP"):
+	case c.ArgIs(i, "WRAP"):
 		return wrapAround, true
-	case c.Is(i, "SAT"):
+	case c.ArgIs(i, "SAT"):
 		return saturate, true
-	case c.Is(i, "FAIL"):
-		return refuse, true
+	case c.ArgIs(i, "FAIL"):
+		return failOnOverflow, true
 	}
 	c.Out.Error(errOverflow)
 	return 0, false

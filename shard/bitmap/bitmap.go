@@ -23,7 +23,7 @@ var Commands = []engine.Command{
 const (
 	errBitOffset reply.Error = "ERR bit offset is not an integer or out of range"
 	errBitValue  reply.Error = "ERR bit is not an integer or out of range"
-	errBitSought reply.Error = "ERR The bit argument must be 1 or 0."
+	errBitArg    reply.Error = "ERR The bit argument must be 1 or 0."
 	errFieldType reply.Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
 	errOverflow  reply.Error = "ERR Invalid OVERFLOW type specified"
 	errOnlyGet   reply.Error = "ERR BITFIELD_RO only supports the GET subcommand"
@@ -48,15 +48,15 @@ func offset(c *engine.Ctx, arg []byte, width int64) (at int64, ok bool) {
 // stretch returns the string of the key, made to hold bit number last, and
 // whether it had to be made or made longer. ok is false, and the error written,
 // if the key holds another type or there is no memory for it.
-func stretch(c *engine.Ctx, last int64) (val []byte, longer, ok bool) {
+func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	r, ok := c.FindString()
 	if !ok {
 		return nil, false, false
 	}
 	n := int(last>>3) + 1
 	var scratch [20]byte
-	had := len(text(c, r, &scratch))
-	if !c.MayPad(n - had) {
+	oldLen := len(text(c, r, &scratch))
+	if !c.MayPad(n - oldLen) {
 		return nil, false, false
 	}
 	if r == 0 {
@@ -64,7 +64,7 @@ func stretch(c *engine.Ctx, last int64) (val []byte, longer, ok bool) {
 		clear(val)
 		return val, true, true
 	}
-	return str.Edit(c, r, n, n), n > had, true
+	return str.Edit(c, r, n, n), n > oldLen, true
 }
 
 // edit returns the string of the key, which holds bits [at, at+n), for changes

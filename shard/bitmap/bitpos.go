@@ -43,7 +43,7 @@ func bitpos(c *engine.Ctx) {
 		return
 	}
 	if bit != 0 && bit != 1 {
-		c.Out.Error(errBitSought)
+		c.Out.Error(errBitArg)
 		return
 	}
 	r, ok := c.FindString()
@@ -57,7 +57,7 @@ func bitpos(c *engine.Ctx) {
 	var scratch [20]byte
 	val := text(c, r, &scratch)
 	from, to, ok := posRange(c, len(val))
-	if !ok || c.Long(int((to-from)/8/bytesAsRead)) {
+	if !ok || c.ExceedsBudget(int((to-from)/8/bytesPerElementCost)) {
 		return
 	}
 	pos := findBit(val, from, to, bit == 1)

@@ -94,11 +94,11 @@ func readBits(s []byte, at int64, n uint) uint64 {
 func writeBits(s []byte, at int64, n uint, v uint64) {
 	for n > 0 {
 		i, within := at>>3, uint(at&7)
-		take := min(8-within, n)
-		shift := 8 - within - take
-		mask := byte(1<<take-1) << shift
-		s[i] = s[i]&^mask | byte(v>>(n-take))<<shift&mask
-		at += int64(take)
-		n -= take
+		count := min(8-within, n)
+		shift := 8 - within - count
+		mask := byte(1<<count-1) << shift
+		s[i] = s[i]&^mask | byte(v>>(n-count))<<shift&mask
+		at += int64(count)
+		n -= count
 	}
 }

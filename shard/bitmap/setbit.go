@@ -34,14 +34,14 @@ func setbit(c *engine.Ctx) {
 		return
 	}
 	bit := uint64(c.Args[3][0] & 1)
-	val, longer, ok := stretch(c, at)
+	val, grew, ok := growToBit(c, at)
 	if !ok {
 		return
 	}
-	was := readBits(val, at, 1)
-	if longer || was != bit {
+	old := readBits(val, at, 1)
+	if grew || old != bit {
 		writeBits(edit(c, at, 1), at, 1, bit)
 		c.Changed(engine.NotifyString, "setbit")
 	}
-	c.Out.Int(int64(was))
+	c.Out.Int(int64(old))
 }

@@ -22,7 +22,7 @@ func BenchmarkLog(b *testing.B) {
 				h := enginetest.New(b, shard.Commands(), func(o *engine.Options) {
 					if logged {
 						l := changelog.New()
-						l.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
+						l.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
 						o.Changes = l.Shard(0)
 					}
 				})
@@ -35,7 +35,7 @@ func BenchmarkLog(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					h.Raw(commands[i%keys])
 					if logged && i%16 == 0 {
-						h.Engine.Changelog().Log().Pass()
+						h.Engine.Changelog().Log().Flush()
 					}
 				}
 			})

@@ -10,54 +10,54 @@ import (
 // Branch is what a saga by messages has changed on one shard. The shard's engine has one for each saga, and must not
 // move it between End and Commit or Abort. The zero value has no changes; so has one that was committed or aborted.
 type Branch struct {
-	of         *changed // the saga's changes on all shards of the node, nil: it has none on this one
-	keys       touched
+	saga       *sagaChanges // the saga's changes on all shards of the node, nil: it has none on this one
+	keys       touchedKeys
 	prev, next *Branch // in Shard.branches
 }
 
 // recorders are shared by all shards, so that a saga which visits many finds this memory in the processor's cache.
-var recorders = sync.Pool{New: func() any { return keyspace.NewNotes(nil) }}
+var recorders = sync.Pool{New: func() any { return keyspace.NewDetachedRecorder(nil) }}
 
 // Begin attributes the changes from now on to the saga that End names. Earlier ones become a record first: as that reads the
 // values of their keys, it would later have what the saga has not committed.
-func (s *Shard) Begin() {
-	s.Done()
-	s.theirs = recorders.Get().(*keyspace.Recorder)
-	s.theirs.SetKeyspace(s.ks)
-	s.Observer, s.ownWhole, s.touched.whole = s.theirs, s.touched.whole, false
+func (s *Shard) BeginSaga() {
+	s.AppendRecord()
+	s.sagaRecorder = recorders.Get().(*keyspace.Recorder)
+	s.sagaRecorder.SetKeyspace(s.ks)
+	s.Observer, s.savedAllKeys, s.touched.allKeys = s.sagaRecorder, s.touched.allKeys, false
 }
 
 // End gives the changes since Begin to a saga, whose branch on this shard is b.
-func (s *Shard) End(b *Branch, id Saga) {
-	r, first := s.theirs, b.of == nil
-	b.keys.locate(r)
-	b.keys.whole = b.keys.whole || s.touched.whole
-	s.Observer, s.theirs, s.touched.whole = s.own, nil, s.ownWhole
-	if ops := r.Cut(); len(ops) > 0 {
-		s.log.add(b, id, s.part(ops))
+func (s *Shard) EndSaga(b *Branch, id Saga) {
+	r, isNew := s.sagaRecorder, b.saga == nil
+	b.keys.addFrom(r)
+	b.keys.allKeys = b.keys.allKeys || s.touched.allKeys
+	s.Observer, s.sagaRecorder, s.touched.allKeys = s.commandRecorder, nil, s.savedAllKeys
+	if ops := r.Drain(); len(ops) > 0 {
+		s.log.addSagaChanges(b, id, s.part(ops))
 	}
 	r.SetKeyspace(nil)
 	recorders.Put(r)
 	switch {
-	case b.of == nil:
+	case b.saga == nil:
 		b.keys.clear()
-	case first:
+	case isNew:
 		b.link(s)
 	}
 }
 
 // Commit appends the saga's changes to the log, if another shard has not done so.
 func (s *Shard) Commit(b *Branch) {
-	if b.of != nil {
-		s.changed(&b.keys, s.log.end(b.of, s.number, true))
+	if b.saga != nil {
+		s.advance(&b.keys, s.log.endBranch(b.saga, s.number, true))
 		b.unlink(s)
 	}
 }
 
 // Abort drops the saga's changes on this shard, which were undone.
 func (s *Shard) Abort(b *Branch) {
-	if b.of != nil {
-		s.log.end(b.of, s.number, false)
+	if b.saga != nil {
+		s.log.endBranch(b.saga, s.number, false)
 		b.keys.clear()
 		b.unlink(s)
 	}
@@ -78,7 +78,7 @@ func (b *Branch) unlink(s *Shard) {
 	} else {
 		s.branches = b.next
 	}
-	b.of, b.prev, b.next = nil, nil, nil
+	b.saga, b.prev, b.next = nil, nil, nil
 }
 
 // Prefetch begins to load what End or Commit needs that is so many pointers away from the engine, from 1 on. The caller
@@ -88,12 +88,12 @@ func (b *Branch) Prefetch(s *Shard, depth int) {
 	case depth == 1:
 		data.PrefetchFields(s, &s.all)
 	case depth == 2:
-		data.PrefetchAll(s.own)
+		data.PrefetchAll(s.commandRecorder)
 		if b != nil {
-			data.PrefetchSlice(b.keys.at)
+			data.PrefetchSlice(b.keys.buckets)
 		}
 	case depth == 3 && b != nil:
-		for _, i := range b.keys.at {
+		for _, i := range b.keys.buckets {
 			data.PrefetchLine(&s.keys[i])
 		}
 	}

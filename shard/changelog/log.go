@@ -17,37 +17,37 @@ type Log struct {
 	mode
 	_ [36]byte // another cache line, so that readers of the above do not wait for those who append
 
-	mu      sync.Mutex
-	chunk   []byte // new records are appended to it
-	free    []byte // replaces chunk while readers take that
-	given   int    // how much of chunk is in waiting
-	waiting []piece
-	spare   []piece  // memory for waiting
-	numbers []number // by shard
-	readers []*Reader
-	moved   []func() // called when safe grows
+	mu            sync.Mutex
+	chunk         []byte // new records are appended to it
+	spareChunk    []byte // replaces chunk while readers take that
+	queuedBytes   int    // how much of chunk is in waiting
+	pending       []batch
+	sparePending  []batch    // memory for waiting
+	sequences     []sequence // by shard
+	readers       []*Reader
+	commitWaiters []func() // called when safe grows
 
-	passing sync.Mutex // held while they do
-	passed  atomic.Uint64
+	flushMu sync.Mutex // held while they do
+	flushed atomic.Uint64
 
-	sagas sagas
+	sagas sagaTable
 }
 
 // mode is what is read for each record, and seldom changes.
 type mode struct {
-	asleep    atomic.Bool  // nobody appends to the log
-	far       atomic.Bool  // it takes long until a record is safe
-	patchFrom atomic.Int32 // see Patch
+	asleep          atomic.Bool  // nobody appends to the log
+	hasRemoteReader atomic.Bool  // it takes long until a record is safe
+	patchFrom       atomic.Int32 // see Patch
 }
 
 // Wake ends the log's sleep. Shards append to it once they know of that, see engine.WakeLog.
 func (m *mode) Wake() { m.asleep.Store(false) }
 
 // Patch allows records from now on to have patches of small collections of so many bytes or more, see keyspace.Recorder.PatchFrom.
-func (m *mode) Patch(from int32) { m.patchFrom.Store(from) }
+func (m *mode) EnablePatches(from int32) { m.patchFrom.Store(from) }
 
 // piece is whole records.
-type piece struct {
+type batch struct {
 	records []byte
 	end     uint64 // position of the last of them
 }
@@ -63,10 +63,10 @@ func NewAsleep() *Log {
 }
 
 // Begin makes the log begin at a position. It must have no records and no readers yet.
-func (l *Log) Begin(position uint64) {
+func (l *Log) StartAt(position uint64) {
 	l.last.Store(position)
 	l.committed.Store(position)
-	l.passed.Store(position)
+	l.flushed.Store(position)
 }
 
 // Asleep tells whether nobody appends to the log; nil: there is none.
@@ -103,8 +103,8 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 		return end
 	}
 	if len(l.chunk)+size > cap(l.chunk) {
-		l.cut()
-		l.chunk, l.given = make([]byte, 0, max(size, chunkBytes)), 0
+		l.queueUnread()
+		l.chunk, l.queuedBytes = make([]byte, 0, max(size, chunkBytes)), 0
 	}
 	from := len(l.chunk)
 	b := append(l.chunk, 0, 0, 0, 0, byte(kind))
@@ -112,8 +112,8 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 		b = append(b, head...)
 	}
 	for i := range parts {
-		if kind == Changes || kind&^ofOther == Committed {
-			l.number(&parts[i])
+		if kind == Changes || kind&^inheritedFlag == Committed {
+			l.assignSeq(&parts[i])
 		}
 		b = parts[i].append(b)
 	}
@@ -125,96 +125,96 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 }
 
 // number gives a part its sequence number. The caller holds l.mu.
-func (l *Log) number(p *Part) {
-	for p.Shard >= len(l.numbers) {
-		l.numbers = append(l.numbers, number{})
+func (l *Log) assignSeq(p *Part) {
+	for p.Shard >= len(l.sequences) {
+		l.sequences = append(l.sequences, sequence{})
 	}
-	n := &l.numbers[p.Shard]
+	n := &l.sequences[p.Shard]
 	if n.epoch != p.Epoch {
-		*n = number{epoch: p.Epoch}
+		*n = sequence{epoch: p.Epoch}
 	}
 	n.seq++
 	p.Seq = n.seq
 }
 
 // number is the sequence number of a shard's last part.
-type number struct{ epoch, seq uint64 }
+type sequence struct{ epoch, seq uint64 }
 
 // cut adds the records that no reader has taken yet to waiting. The caller holds l.mu.
-func (l *Log) cut() {
-	if n := len(l.chunk); n > l.given {
-		l.waiting = append(l.waiting, piece{l.chunk[l.given:n:n], l.last.Load()})
-		l.given = n
+func (l *Log) queueUnread() {
+	if n := len(l.chunk); n > l.queuedBytes {
+		l.pending = append(l.pending, batch{l.chunk[l.queuedBytes:n:n], l.last.Load()})
+		l.queuedBytes = n
 	}
 }
 
 // Pass gives new records to the readers. Event loops call it before they check which output may leave, and
 // at the end of a turn. So records for which nobody waits, such as that of an expired key on an idle node,
 // are passed with the next turn. One loop passes the records of all.
-func (l *Log) Pass() {
+func (l *Log) Flush() {
 	last := l.last.Load()
-	if l.passed.Load() >= last {
+	if l.flushed.Load() >= last {
 		return
 	}
-	l.passing.Lock()
-	defer l.passing.Unlock()
-	l.pass(last)
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.flushLocked(last)
 }
 
 // PassSoon is Pass, unless nothing would be safe at once by that, as a reader is far away. It is for those who call Pass at the
 // end of their turn in any case: so a far reader gets the records of a whole turn together.
 func (l *Log) FlushIfLocal() {
-	if !l.far.Load() {
-		l.Pass()
+	if !l.hasRemoteReader.Load() {
+		l.Flush()
 	}
 }
 
 // Unsent tells whether there are records that a reader which is far away has not got.
-func (l *Log) HasUnsent() bool { return l.far.Load() && l.passed.Load() < l.last.Load() }
+func (l *Log) HasUnsent() bool { return l.hasRemoteReader.Load() && l.flushed.Load() < l.last.Load() }
 
 // At calls f with a position. The readers have got all records up to there, and get no others before f returns. It must
 // be quick.
-func (l *Log) At(f func(position uint64)) {
-	l.passing.Lock()
-	defer l.passing.Unlock()
-	l.pass(l.last.Load())
-	f(l.passed.Load())
+func (l *Log) Barrier(f func(position uint64)) {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.flushLocked(l.last.Load())
+	f(l.flushed.Load())
 }
 
 // pass passes the records up to a position, or more. The caller holds l.passing.
-func (l *Log) pass(last uint64) {
-	if l.passed.Load() >= last { // another goroutine has passed them
+func (l *Log) flushLocked(last uint64) {
+	if l.flushed.Load() >= last { // another goroutine has passed them
 		return
 	}
 	l.mu.Lock()
-	l.cut()
-	pieces, readers := l.waiting, l.readers
-	last, l.waiting, l.spare = l.last.Load(), l.spare, nil
+	l.queueUnread()
+	batches, readers := l.pending, l.readers
+	last, l.pending, l.sparePending = l.last.Load(), l.sparePending, nil
 	chunk := l.chunk
-	l.chunk, l.free, l.given = l.free, nil, 0
+	l.chunk, l.spareChunk, l.queuedBytes = l.spareChunk, nil, 0
 	l.mu.Unlock()
-	for _, p := range pieces {
+	for _, p := range batches {
 		for _, r := range readers {
 			if p.end > r.from {
-				r.take(r, p.records, p.end)
+				r.consume(r, p.records, p.end)
 			}
 		}
 	}
-	l.passed.Store(last)
-	clear(pieces)
+	l.flushed.Store(last)
+	clear(batches)
 	l.mu.Lock()
-	if l.spare = pieces[:0]; cap(chunk) <= chunkBytes {
-		l.free = chunk[:0]
+	if l.sparePending = batches[:0]; cap(chunk) <= chunkBytes {
+		l.spareChunk = chunk[:0]
 	}
 	l.mu.Unlock()
 }
 
 // Moved calls f once, on any goroutine, as soon as the log is safe up to another position than seen. f must
 // not block, nor use the log.
-func (l *Log) Moved(seen uint64, f func()) {
+func (l *Log) NotifyOnCommit(seen uint64, f func()) {
 	l.mu.Lock()
 	if l.committed.Load() == seen {
-		l.moved = append(l.moved, f)
+		l.commitWaiters = append(l.commitWaiters, f)
 		f = nil
 	}
 	l.mu.Unlock()
@@ -226,32 +226,32 @@ func (l *Log) Moved(seen uint64, f func()) {
 // Reader takes the records of a log and keeps them safe.
 type Reader struct {
 	log       *Log
-	take      func(r *Reader, records []byte, end uint64)
+	consume   func(r *Reader, records []byte, end uint64)
 	from      uint64
 	committed uint64 // guarded by log.mu
-	far       bool   // likewise
+	remote    bool   // likewise
 }
 
 // Read adds a reader. take gets all records that are appended from now on, in their order, and the position
 // of the last one. From now on the log is safe only up to r.Safe. One goroutine at a time calls take,
 // usually an event loop: take must not block for long, and use nothing of the log but r.Safe. The records are
 // valid during the call.
-func (l *Log) Read(take func(r *Reader, records []byte, end uint64)) *Reader {
+func (l *Log) AddReader(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cut() // so that no piece has records from before
+	l.queueUnread() // so that no piece has records from before
 	last := l.last.Load()
-	r := &Reader{log: l, take: take, from: last, committed: last}
+	r := &Reader{log: l, consume: consume, from: last, committed: last}
 	l.readers = append(slices.Clone(l.readers), r)
 	return r
 }
 
 // ReadOn is Read for functions that At has called: the reader gets all records after the position that these got.
-func (l *Log) AddReaderAtBarrier(take func(r *Reader, records []byte, end uint64)) *Reader {
+func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	passed := l.passed.Load()
-	r := &Reader{log: l, take: take, from: passed, committed: passed}
+	flushed := l.flushed.Load()
+	r := &Reader{log: l, consume: consume, from: flushed, committed: flushed}
 	l.readers = append(slices.Clone(l.readers), r)
 	return r
 }
@@ -260,40 +260,40 @@ func (l *Log) AddReaderAtBarrier(take func(r *Reader, records []byte, end uint64
 func (r *Reader) From() uint64 { return r.from }
 
 // Undecided is that of the reader's log.
-func (r *Reader) Undecided() uint64 { return r.log.Undecided() }
+func (r *Reader) DecidedUpTo() uint64 { return r.log.DecidedUpTo() }
 
 // Safe reports that the reader has all records safe up to a position. Any goroutine may call it, also take.
 func (r *Reader) Commit(position uint64) {
-	r.log.settle(func() { r.committed = max(r.committed, position) })
+	r.log.updateReaders(func() { r.committed = max(r.committed, position) })
 }
 
 // Far says that the reader is another machine, say: nothing is safe before its answer has come.
-func (r *Reader) Far(is bool) { r.log.settle(func() { r.far = is }) }
+func (r *Reader) SetRemote(remote bool) { r.log.updateReaders(func() { r.remote = remote }) }
 
 // Close removes the reader, for which no output waits any more. A call of take may still be under way.
 func (r *Reader) Close() {
 	l := r.log
-	l.settle(func() {
+	l.updateReaders(func() {
 		l.readers = slices.DeleteFunc(slices.Clone(l.readers), func(o *Reader) bool { return o == r })
 	})
 }
 
 // settle changes the readers, and updates up to where the log is safe. That never falls, as a new reader is
 // responsible for later records only.
-func (l *Log) settle(change func()) {
+func (l *Log) updateReaders(change func()) {
 	l.mu.Lock()
 	change()
-	committed, far := l.last.Load(), false
+	committed, remote := l.last.Load(), false
 	for _, r := range l.readers {
-		committed, far = min(committed, r.committed), far || r.far
+		committed, remote = min(committed, r.committed), remote || r.remote
 	}
-	if l.far.Load() != far {
-		l.far.Store(far)
+	if l.hasRemoteReader.Load() != remote {
+		l.hasRemoteReader.Store(remote)
 	}
 	var due []func()
 	if committed > l.committed.Load() {
 		l.committed.Store(committed)
-		due, l.moved = l.moved, nil
+		due, l.commitWaiters = l.commitWaiters, nil
 	}
 	l.mu.Unlock()
 	for _, f := range due {

@@ -17,7 +17,7 @@ type keeper struct {
 
 func keep(t *testing.T, l *Log) *keeper {
 	k := &keeper{t: t}
-	k.Reader = l.Read(func(_ *Reader, records []byte, end uint64) {
+	k.Reader = l.AddReader(func(_ *Reader, records []byte, end uint64) {
 		k.end = end
 		if err := eachPart(records, func(p *Part) error {
 			k.text = append(k.text, p.Operations...)
@@ -52,12 +52,12 @@ func TestSafe(t *testing.T) {
 	expect(first)
 	b := keep(t, l)
 	third := l.text("de")
-	l.Pass()
+	l.Flush()
 	if string(a.text) != "abcde" || a.end != third || string(b.text) != "de" || b.end != third {
 		t.Fatalf("readers have %q up to %d, and %q up to %d", a.text, a.end, b.text, b.end)
 	}
 	calls := 0
-	l.Moved(first, func() { calls++ })
+	l.NotifyOnCommit(first, func() { calls++ })
 	b.Commit(third)
 	if expect(first); calls != 0 {
 		t.Fatal("told of a safety that is not there")
@@ -79,7 +79,7 @@ func TestSafe(t *testing.T) {
 func TestChunks(t *testing.T) {
 	l := New()
 	var given [][]byte
-	l.Read(func(_ *Reader, records []byte, _ uint64) { given = append(given, slices.Clone(records)) })
+	l.AddReader(func(_ *Reader, records []byte, _ uint64) { given = append(given, slices.Clone(records)) })
 	for i := range 100 {
 		size := chunkBytes / 9
 		if i == 50 {
@@ -87,10 +87,10 @@ func TestChunks(t *testing.T) {
 		}
 		l.append([]Part{{Shard: 1, Epoch: 1}, {Shard: 2, Epoch: 1 + uint64(i/60), Operations: slices.Repeat([]byte{byte(i)}, size)}})
 		if i%7 == 0 {
-			l.Pass()
+			l.Flush()
 		}
 	}
-	l.Pass()
+	l.Flush()
 	n := 0
 	for _, records := range given {
 		if err := eachPart(records, func(p *Part) error {
@@ -132,7 +132,7 @@ func TestSagas(t *testing.T) {
 		t.Errorf("the record is at %d and at %d", at, again)
 	}
 	b.end(one, 2, false)
-	if l.Pass(); string(k.text) != "abclater" || len(l.sagas.live) > 0 {
+	if l.Flush(); string(k.text) != "abclater" || len(l.sagas.live) > 0 {
 		t.Errorf("%q, and %d sagas are left", k.text, len(l.sagas.live))
 	}
 }
@@ -141,10 +141,10 @@ func TestSagas(t *testing.T) {
 // counts from its outcome on. The log is needed from its record on until then.
 func TestPreparedSagas(t *testing.T) {
 	l, got := New(), ""
-	l.Begin(100)
-	l.Read(func(r *Reader, records []byte, end uint64) {
+	l.StartAt(100)
+	l.AddReader(func(r *Reader, records []byte, end uint64) {
 		_ = Each(records, func(r *Record) error {
-			got += fmt.Sprintf("%d:%d:%s", r.Kind, r.Saga.ID, r.About)
+			got += fmt.Sprintf("%d:%d:%s", r.Kind, r.Saga.ID, r.Metadata)
 			_ = r.Parts(func(p *Part) error {
 				got += fmt.Sprintf("(%d.%d %s)", p.Shard, p.Seq, p.Operations)
 				return nil
@@ -160,30 +160,30 @@ func TestPreparedSagas(t *testing.T) {
 	b.add(yes, Part{Shard: 2, Operations: []byte("b")})
 	b.add(no, Part{Shard: 1, Operations: []byte("c")})
 	l.Prepare(yes, []byte("x"))
-	from := l.Undecided()
+	from := l.DecidedUpTo()
 	l.Prepare(no, nil)
 	l.Prepare(reader, nil)
-	if from >= l.Last() || from < 100 || l.Undecided() != from {
-		t.Errorf("needed from %d and %d on", from, l.Undecided())
+	if from >= l.Last() || from < 100 || l.DecidedUpTo() != from {
+		t.Errorf("needed from %d and %d on", from, l.DecidedUpTo())
 	}
-	l.Conclude(yes, true)
+	l.Decide(yes, true)
 	at := l.Last()
 	if b.end(yes, 2, true) != at || b.end(yes, 1, true) != at {
 		t.Error("the shards have another position than the outcome")
 	}
-	l.Conclude(no, false)
+	l.Decide(no, false)
 	b.end(no, 1, false)
-	l.Conclude(reader, true)
-	l.Pass()
+	l.Decide(reader, true)
+	l.Flush()
 	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
-	if got != want || len(l.sagas.live) > 0 || l.Undecided() != l.Last() || l.Committed() != l.Last() {
+	if got != want || len(l.sagas.live) > 0 || l.DecidedUpTo() != l.Last() || l.Committed() != l.Last() {
 		t.Errorf("%q, want %q; %d sagas are left", got, want, len(l.sagas.live))
 	}
 }
 
 // TestHeld: output waits in its order for the highest position before it.
 func TestHeld(t *testing.T) {
-	var h Held
+	var h OutputQueue
 	h.Add([]byte("a"), 10)
 	h.Add([]byte("b"), 0)
 	h.Add([]byte("c"), 20)
@@ -192,7 +192,7 @@ func TestHeld(t *testing.T) {
 		safe uint64
 		want string
 	}{{9, ""}, {10, "ab"}, {19, ""}, {20, "c"}} {
-		if got := string(h.Take(step.safe)); got != step.want {
+		if got := string(h.Release(step.safe)); got != step.want {
 			t.Errorf("safe up to %d: %q may leave, not %q", step.safe, got, step.want)
 		}
 	}
@@ -202,7 +202,7 @@ func TestHeld(t *testing.T) {
 	for i := range 10 * maxParts {
 		h.Add([]byte{byte(i)}, 30+uint64(i))
 	}
-	if got := h.Take(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !h.Empty() {
+	if got := h.Release(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !h.Empty() {
 		t.Errorf("%d bytes may leave", len(got))
 	}
 }
@@ -225,9 +225,9 @@ func (b branches) add(id Saga, p Part) {
 	if b.all[at] == nil {
 		b.all[at] = &Branch{}
 	}
-	b.log.add(b.all[at], id, p)
+	b.log.addSagaChanges(b.all[at], id, p)
 }
 
 func (b branches) end(id Saga, shard int, commit bool) uint64 {
-	return b.log.end(b.all[branchAt{id, shard}].of, shard, commit)
+	return b.log.endBranch(b.all[branchAt{id, shard}].saga, shard, commit)
 }

@@ -11,15 +11,15 @@ type Origin byte
 
 // The values must never change, as they are on disks.
 const (
-	Empty Origin = iota // it has none yet
-	Kept                // this node had it before, under another epoch
-	Moved               // a move has brought it, see Incoming
+	Empty    Origin = iota // it has none yet
+	Retained               // this node had it before, under another epoch
+	Moved                  // a move has brought it, see Incoming
 	// Taken: this node had a copy of it, and takes over from the node that had the shard. The log does not have this data.
 	Promoted
 )
 
 // Opening tells with which data a shard opens.
-type Opening struct {
+type OpenInfo struct {
 	First, Slots int
 	Seed         uint64 // of the hashes of its keys
 	From         Origin
@@ -27,7 +27,7 @@ type Opening struct {
 }
 
 // Encode returns the operations of a part of Opened.
-func (o *Opening) Encode() []byte {
+func (o *OpenInfo) Encode() []byte {
 	b := binary.AppendUvarint([]byte{byte(o.From)}, o.Move)
 	b = binary.AppendUvarint(b, uint64(o.First))
 	b = binary.AppendUvarint(b, uint64(o.Slots))
@@ -35,7 +35,7 @@ func (o *Opening) Encode() []byte {
 }
 
 // ParseOpening reads the operations of a part of Opened.
-func ParseOpening(b []byte) (o Opening, err error) {
+func ParseOpenInfo(b []byte) (o OpenInfo, err error) {
 	if len(b) == 0 || Origin(b[0]) > Promoted {
 		return o, errRecord
 	}

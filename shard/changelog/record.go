@@ -41,32 +41,32 @@ const (
 	Closed
 	// Arriving: a shard begins to move to this node. The part's epoch is the number of the move, as of Incoming. The
 	// operations are an Opening.
-	Arriving
+	MoveStarted
 	// Incoming: data of a shard that moves to this node. It counts once the shard is Opened with that.
-	Incoming
+	MoveData
 	// Arrived: all data of the move has come that an Arriving has begun. The part's epoch is its number.
-	Arrived
+	MoveFinished
 	// Expired: nobody can ask any more for the outcomes that were recorded up to Record.Until, except for those that were
 	// recorded again since. It has that position (8 bytes, little endian) and no parts.
-	Expired
-	kinds
+	OutcomesExpired
+	numKinds
 )
 
 // ofOther is added to the kind of a record of a saga whose Saga.Of is not 0. That comes before the saga's ID then.
-const ofOther Kind = 1 << 7
+const inheritedFlag Kind = 1 << 7
 
 // ofSaga tells whether records of this kind name a saga.
-func (k Kind) ofSaga() bool { return k == Prepared || k == Committed || k == Aborted }
+func (k Kind) hasSaga() bool { return k == Prepared || k == Committed || k == Aborted }
 
 // Record is a record of the log.
 type Record struct {
-	Kind  Kind
-	Saga  Saga   // of a prepared saga
-	About []byte // of a prepared saga, see Log.Prepare
-	Until uint64 // of an Expired record
-	End   int    // where it ends in the records
-	parts []byte
-	part  Part // memory for Parts
+	Kind     Kind
+	Saga     Saga   // of a prepared saga
+	Metadata []byte // of a prepared saga, see Log.Prepare
+	Until    uint64 // of an Expired record
+	End      int    // where it ends in the records
+	parts    []byte
+	part     Part // memory for Parts
 }
 
 // Part has the changes of a record on one shard.
@@ -90,7 +90,7 @@ func (p *Part) append(b []byte) []byte {
 var errRecord = errors.New("changelog: malformed record")
 
 // Opens tells whether one of the records is Opened.
-func Opens(records []byte) bool {
+func ContainsOpened(records []byte) bool {
 	for at := 0; at+headBytes <= len(records); at += 4 + int(binary.LittleEndian.Uint32(records[at:])) {
 		if Kind(records[at+4]) == Opened {
 			return true
@@ -107,15 +107,15 @@ func Each(records []byte, f func(r *Record) error) error {
 			return errRecord
 		}
 		kind := Kind(records[at+4])
-		r = Record{Kind: kind &^ ofOther, End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
-		if r.End < at+headBytes || r.End > len(records) || r.Kind >= kinds || kind != r.Kind && !r.Kind.ofSaga() {
+		r = Record{Kind: kind &^ inheritedFlag, End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
+		if r.End < at+headBytes || r.End > len(records) || r.Kind >= numKinds || kind != r.Kind && !r.Kind.hasSaga() {
 			return errRecord
 		}
 		r.parts = records[at+headBytes : r.End]
-		if r.Kind.ofSaga() && !r.parseSaga(kind != r.Kind) {
+		if r.Kind.hasSaga() && !r.parseSaga(kind != r.Kind) {
 			return errRecord
 		}
-		if r.Kind == Expired {
+		if r.Kind == OutcomesExpired {
 			if len(r.parts) != 8 {
 				return errRecord
 			}
@@ -128,10 +128,10 @@ func Each(records []byte, f func(r *Record) error) error {
 	return nil
 }
 
-func (r *Record) parseSaga(ofOther bool) bool {
+func (r *Record) parseSaga(inherited bool) bool {
 	var n [4]uint64
 	first := 1
-	if ofOther {
+	if inherited {
 		first = 0
 	}
 	b := r.parts
@@ -142,10 +142,10 @@ func (r *Record) parseSaga(ofOther bool) bool {
 		}
 		n[i], b = v, b[used:]
 	}
-	if n[3] > uint64(len(b)) || (n[0] != 0) != ofOther {
+	if n[3] > uint64(len(b)) || (n[0] != 0) != inherited {
 		return false
 	}
-	r.Saga, r.About, r.parts = Saga{n[1], n[2], n[0]}, b[:n[3]], b[n[3]:]
+	r.Saga, r.Metadata, r.parts = Saga{n[1], n[2], n[0]}, b[:n[3]], b[n[3]:]
 	return true
 }
 
@@ -165,21 +165,21 @@ func (r *Record) Parts(f func(p *Part) error) error {
 }
 
 // Copy is what the record of a prepared saga has, in memory of its own.
-type Copy struct {
-	About  []byte // see Log.Prepare
-	Parts  []Part
-	memory []byte
+type RecordCopy struct {
+	Metadata []byte // see Log.Prepare
+	Parts    []Part
+	buf      []byte
 }
 
 // Size returns how many bytes of memory the copy has, besides its list of parts.
-func (c *Copy) Size() int { return cap(c.memory) }
+func (c *RecordCopy) Size() int { return cap(c.buf) }
 
 // Set makes c a copy of the record. It uses c's memory again.
-func (c *Copy) Set(r *Record) error {
-	n := len(r.About)
-	c.memory = append(append(slices.Grow(c.memory[:0], n+len(r.parts)), r.About...), r.parts...)
-	c.About, c.Parts = c.memory[:n:n], c.Parts[:0]
-	for rest := c.memory[n:]; len(rest) > 0; {
+func (c *RecordCopy) Set(r *Record) error {
+	n := len(r.Metadata)
+	c.buf = append(append(slices.Grow(c.buf[:0], n+len(r.parts)), r.Metadata...), r.parts...)
+	c.Metadata, c.Parts = c.buf[:n:n], c.Parts[:0]
+	for rest := c.buf[n:]; len(rest) > 0; {
 		var p Part
 		var ok bool
 		if rest, ok = p.parse(rest); !ok {

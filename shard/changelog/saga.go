@@ -17,47 +17,47 @@ import (
 type Saga struct {
 	ID, Attempt uint64
 	// Of is the process whose part of the saga this is, if the node has taken that over; 0: it is the node's own.
-	Of uint64
+	InheritedFrom uint64
 }
 
 // sagas has the running sagas that have changed something on this node, or are prepared.
-type sagas struct {
+type sagaTable struct {
 	mu    sync.Mutex
-	live  map[Saga]*changed
-	spare []*changed
+	live  map[Saga]*sagaChanges
+	spare []*sagaChanges
 }
 
 // The memory of maxSpare sagas is used again, if it is at most keptBytes each.
 const (
-	maxSpare  = 16
-	keptBytes = 64 << 10
+	maxSpare           = 16
+	maxReusedSagaBytes = 64 << 10
 )
 
 // changed has the changes of a saga.
-type changed struct {
-	id       Saga
-	parts    []Part // in the order of the changes
-	ops      []byte // memory for their operations
-	at       uint64 // position of the record by which they count, 0: there is none yet
-	open     int    // shards that it has changed and on which it has not ended
-	prepared uint64 // position of its Prepared, 0: there is none
+type sagaChanges struct {
+	id           Saga
+	parts        []Part // in the order of the changes
+	ops          []byte // memory for their operations
+	commitPos    uint64 // position of the record by which they count, 0: there is none yet
+	openBranches int    // shards that it has changed and on which it has not ended
+	preparePos   uint64 // position of its Prepared, 0: there is none
 }
 
 // of returns the saga's changes. The caller holds the mutex.
-func (s *sagas) of(id Saga) *changed {
+func (s *sagaTable) getOrCreate(id Saga) *sagaChanges {
 	c := s.live[id]
 	if c == nil {
 		if s.live == nil {
-			s.live = map[Saga]*changed{}
+			s.live = map[Saga]*sagaChanges{}
 		}
-		c = reuse(&s.spare)
+		c = popOrNew(&s.spare)
 		c.id, s.live[id] = id, c
 	}
 	return c
 }
 
 // reuse takes the last of a list of spare values, or returns a new one.
-func reuse[T any](spare *[]*T) *T {
+func popOrNew[T any](spare *[]*T) *T {
 	last := len(*spare) - 1
 	if last < 0 {
 		return new(T)
@@ -68,9 +68,9 @@ func reuse[T any](spare *[]*T) *T {
 }
 
 // keep returns a copy of operations.
-func (c *changed) keep(ops []byte) []byte {
+func (c *sagaChanges) copyOps(ops []byte) []byte {
 	from := len(c.ops)
-	if from+len(ops) > keptBytes {
+	if from+len(ops) > maxReusedSagaBytes {
 		return slices.Clone(ops)
 	}
 	c.ops = append(c.ops, ops...)
@@ -78,53 +78,53 @@ func (c *changed) keep(ops []byte) []byte {
 }
 
 // drop forgets a saga if it has ended everywhere.
-func (s *sagas) drop(c *changed) {
-	if c.open > 0 || c.prepared != 0 {
+func (s *sagaTable) removeIfFinished(c *sagaChanges) {
+	if c.openBranches > 0 || c.preparePos != 0 {
 		return
 	}
-	if delete(s.live, c.id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= keptBytes {
+	if delete(s.live, c.id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= maxReusedSagaBytes {
 		clear(c.parts[:cap(c.parts)])
-		*c = changed{parts: c.parts[:0], ops: c.ops[:0]}
+		*c = sagaChanges{parts: c.parts[:0], ops: c.ops[:0]}
 		s.spare = append(s.spare, c)
 	}
 }
 
 // add adds changes of a saga on a shard to its branch there.
-func (l *Log) add(b *Branch, id Saga, p Part) {
+func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	if b.of == nil {
-		b.of = l.sagas.of(id)
-		b.of.open++
+	if b.saga == nil {
+		b.saga = l.sagas.getOrCreate(id)
+		b.saga.openBranches++
 	}
-	c := b.of
-	p.Operations = c.keep(p.Operations)
+	c := b.saga
+	p.Operations = c.copyOps(p.Operations)
 	c.parts = append(c.parts, p)
 }
 
 // end ends a saga on one of its shards. With commit, the first call appends one record of its changes on all
 // shards, and all calls return the position of that.
-func (l *Log) end(c *changed, shard int, commit bool) (at uint64) {
+func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	switch {
 	case commit && len(c.parts) > 0:
-		l.count(c)
+		l.writeCommit(c)
 	case !commit:
 		c.parts = slices.DeleteFunc(c.parts, func(p Part) bool { return p.Shard == shard })
 	}
-	c.open--
-	at = c.at
-	l.sagas.drop(c)
+	c.openBranches--
+	at = c.commitPos
+	l.sagas.removeIfFinished(c)
 	return at
 }
 
 // count appends the record by which a saga's changes count.
-func (l *Log) count(c *changed) {
-	if c.prepared == 0 {
-		c.at = l.append(c.parts)
+func (l *Log) writeCommit(c *sagaChanges) {
+	if c.preparePos == 0 {
+		c.commitPos = l.append(c.parts)
 	} else {
-		c.at = l.writeSaga(Committed, c.id, nil, c.parts)
+		c.commitPos = l.writeSaga(Committed, c.id, nil, c.parts)
 	}
 	c.parts = c.parts[:0]
 }
@@ -132,38 +132,38 @@ func (l *Log) count(c *changed) {
 // Prepare records that a saga is prepared, with its changes on this node. It must not change anything after that.
 // about is what its participant must know after a restart. It returns the record's position. Conclude must
 // follow.
-func (l *Log) Prepare(id Saga, about []byte) (at uint64) {
+func (l *Log) Prepare(id Saga, metadata []byte) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	c := l.sagas.of(id)
-	c.prepared = l.writeSaga(Prepared, id, about, c.parts)
+	c := l.sagas.getOrCreate(id)
+	c.preparePos = l.writeSaga(Prepared, id, metadata, c.parts)
 	for i := range c.parts {
 		c.parts[i].Operations = nil
 	}
-	return c.prepared
+	return c.preparePos
 }
 
 // Conclude records how a saga ends, before its shards hear of that: who waits for the log from then on waits for this
 // record too. An abort is only recorded if the saga was prepared.
-func (l *Log) Conclude(id Saga, commit bool) {
+func (l *Log) Decide(id Saga, commit bool) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	c := l.sagas.live[id]
-	if c == nil || c.prepared == 0 && (!commit || len(c.parts) == 0) {
+	if c == nil || c.preparePos == 0 && (!commit || len(c.parts) == 0) {
 		return
 	}
 	if commit {
-		l.count(c)
+		l.writeCommit(c)
 	} else {
 		l.writeSaga(Aborted, id, nil, nil)
 		c.parts = c.parts[:0]
 	}
-	c.prepared = 0
-	l.sagas.drop(c)
+	c.preparePos = 0
+	l.sagas.removeIfFinished(c)
 }
 
 // Remind records again that a saga has committed, as the record of that may be removed.
-func (l *Log) Remind(id Saga) { l.writeSaga(Committed, id, nil, nil) }
+func (l *Log) RewriteCommit(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 
 // ExpireOutcomes records that all outcomes in the log are obsolete, except for those that needed returns. Without such
 // records, a process that reads the log would have to remember every transaction in it. It returns the number of bytes
@@ -171,47 +171,47 @@ func (l *Log) Remind(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
 	until := l.Last()
 	for _, id := range needed() {
-		l.Remind(id)
+		l.RewriteCommit(id)
 	}
-	return l.write(Expired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
+	return l.write(OutcomesExpired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
 }
 
 // Restore is Prepare for a saga whose record was written by an earlier process, at a position. Its changes have
 // been made again, see Shard.Begin.
-func (l *Log) Restore(id Saga, position uint64) {
+func (l *Log) RestorePrepared(id Saga, position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
-	c := l.sagas.of(id)
-	c.prepared = position
+	c := l.sagas.getOrCreate(id)
+	c.preparePos = position
 	for i := range c.parts {
 		c.parts[i].Operations = nil
 	}
 }
 
 // Undecided returns the position up to which no record is that of a saga still without an outcome.
-func (l *Log) Undecided() uint64 {
+func (l *Log) DecidedUpTo() uint64 {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	first := l.Last()
 	for _, c := range l.sagas.live { // the order has no effect
-		if c.prepared != 0 {
-			first = min(first, c.prepared-1)
+		if c.preparePos != 0 {
+			first = min(first, c.preparePos-1)
 		}
 	}
 	return first
 }
 
 // writeSaga appends a record of a prepared saga.
-func (l *Log) writeSaga(kind Kind, id Saga, about []byte, parts []Part) uint64 {
-	var room [maxSagaHead]byte
-	kind, head := sagaHead(room[:0], kind, id, about)
-	return l.write(kind, parts, head, about)
+func (l *Log) writeSaga(kind Kind, id Saga, metadata []byte, parts []Part) uint64 {
+	var buf [maxSagaHead]byte
+	kind, head := sagaHead(buf[:0], kind, id, metadata)
+	return l.write(kind, parts, head, metadata)
 }
 
 // AppendSaga appends a record of a prepared saga to records that are in no log.
-func AppendSaga(records []byte, kind Kind, id Saga, about []byte, parts []Part) []byte {
-	kind, head := sagaHead(nil, kind, id, about)
-	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), about...)
+func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Part) []byte {
+	kind, head := sagaHead(nil, kind, id, metadata)
+	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), metadata...)
 	for i := range parts {
 		b = parts[i].append(b)
 	}
@@ -220,12 +220,12 @@ func AppendSaga(records []byte, kind Kind, id Saga, about []byte, parts []Part) 
 }
 
 // sagaHead returns the kind of a saga's record, and appends to head what that has before about.
-func sagaHead(head []byte, kind Kind, id Saga, about []byte) (Kind, []byte) {
-	if id.Of != 0 {
-		kind |= ofOther
-		head = binary.AppendUvarint(head, id.Of)
+func sagaHead(head []byte, kind Kind, id Saga, metadata []byte) (Kind, []byte) {
+	if id.InheritedFrom != 0 {
+		kind |= inheritedFlag
+		head = binary.AppendUvarint(head, id.InheritedFrom)
 	}
 	head = binary.AppendUvarint(head, id.ID)
 	head = binary.AppendUvarint(head, id.Attempt)
-	return kind, binary.AppendUvarint(head, uint64(len(about)))
+	return kind, binary.AppendUvarint(head, uint64(len(metadata)))
 }

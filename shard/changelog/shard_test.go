@@ -25,7 +25,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{log: changelog.New()}
-	r.reader = r.log.Read(func(_ *changelog.Reader, records []byte, _ uint64) {
+	r.reader = r.log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 		if err := changelog.Each(records, func(rec *changelog.Record) error {
 			return rec.Parts(func(p *changelog.Part) error {
 				if r.seq++; p.Shard != 3 || p.Epoch != 1 || p.Seq != r.seq || p.Time != r.Now {
@@ -39,7 +39,7 @@ func newRig(t *testing.T) *rig {
 		r.in.Finish()
 	})
 	r.Harness = enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = r.log.Shard(3) })
-	r.copy = r.Engine.KS.Successor(1)
+	r.copy = r.Engine.KS.NewReplacement(1)
 	t.Cleanup(r.copy.Close)
 	r.copy.Advance(r.Now)
 	r.in = keyspace.NewImport(r.copy, shard.Makers())
@@ -82,7 +82,7 @@ func TestDependence(t *testing.T) {
 	other := r.after("RPUSH", "x", "1")
 	expect(r.after("GET", "a"), set)
 	expect(r.after("LLEN", "x"), other)
-	r.log.Pass()
+	r.log.Flush()
 	r.reader.Commit(set)
 	expect(r.after("GET", "a"), 0)
 	expect(r.after("LLEN", "x"), other)
@@ -105,7 +105,7 @@ func TestCopy(t *testing.T) {
 	r.Engine.KS.Rollback(&j)
 	r.Journal = nil
 	r.Do("DEL l")
-	r.log.Pass()
+	r.log.Flush()
 	if how := r.Engine.KS.Differences(r.copy, 1000); how != "" {
 		t.Error(how)
 	}
@@ -115,19 +115,19 @@ func TestCopy(t *testing.T) {
 // patch does not fit.
 func TestReload(t *testing.T) {
 	r := newRig(t)
-	r.log.Patch(1)
+	r.log.EnablePatches(1)
 	r.after("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
 	r.after("HDEL", "h", "long")
 	other := newRig(t)
 	other.after("HSET", "h", "a", "1")
-	reloaded := r.Engine.KS.Successor(1)
-	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Cut()); err != nil {
+	reloaded := r.Engine.KS.NewReplacement(1)
+	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Drain()); err != nil {
 		t.Fatal(err)
 	}
 	if !r.Engine.Reload(reloaded) {
 		t.Fatal("the shard was not reloaded")
 	}
-	r.Engine.Settle()
+	r.Engine.Flush()
 	r.after("HSET", "h", "b", "2")
-	r.log.Pass() // whose reader carries the records out
+	r.log.Flush() // whose reader carries the records out
 }

@@ -24,7 +24,7 @@ func (c Category) AppendNames(dst []string) []string {
 // answers 0 for a name that is none.
 func ParseCategory(name []byte) Category {
 	for i, known := range categoryNames {
-		if sameWord(name, known) {
+		if equalFold(name, known) {
 			return 1 << i
 		}
 	}

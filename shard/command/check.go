@@ -53,20 +53,20 @@ func (r *Spec) checkRoute() error {
 	if r.Merge != MergeNone && r.Route != RouteFanOut && r.Route != RouteBroadcast {
 		return errors.New("has a merge policy, but its route merges nothing")
 	}
-	if r.OfNode && r.Route != RouteBroadcast && r.Route != RouteLocal {
+	if r.NodeScoped && r.Route != RouteBroadcast && r.Route != RouteLocal {
 		return errors.New("is about one node for some clients, but its route is by keys")
 	}
 	return nil
 }
 
 func (r *Spec) checkKeys() error {
-	least := max(r.Arity, -r.Arity)
+	minArgs := max(r.Arity, -r.Arity)
 	for i := range r.Keys {
 		spec := &r.Keys[i]
 		if err := spec.check(); err != nil {
 			return fmt.Errorf("key spec %d: %w", i, err)
 		}
-		if spec.Begin.Index >= least && spec.Find.Last >= 0 {
+		if spec.Begin.Index >= minArgs && spec.Find.Last >= 0 {
 			return fmt.Errorf("key spec %d: begins at %d, which arity %d does not ensure", i, spec.Begin.Index, r.Arity)
 		}
 	}
@@ -97,11 +97,11 @@ func (s *KeySpec) check() error {
 func (r *Spec) checkArgs(args []Arg) error {
 	for i := range args {
 		arg := &args[i]
-		holds := arg.Type == ArgOneOf || arg.Type == ArgBlock
+		nested := arg.Type == ArgOneOf || arg.Type == ArgBlock
 		switch {
 		case arg.Name == "" || arg.Type == "":
 			return fmt.Errorf("argument %d has no name or no type", i)
-		case holds != (len(arg.Args) > 0):
+		case nested != (len(arg.Args) > 0):
 			return fmt.Errorf("argument %q: its type and its arguments do not fit", arg.Name)
 		case arg.showsKeySpec() && (arg.KeySpec < 0 || arg.KeySpec >= len(r.Keys)):
 			return fmt.Errorf("argument %q: no key spec %d", arg.Name, arg.KeySpec)

@@ -26,11 +26,11 @@ func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	store := 0
 	for i := 2; i < len(args); i++ {
 		switch {
-		case sameWord(args[i], "limit"):
+		case equalFold(args[i], "limit"):
 			i += 2
-		case sameWord(args[i], "get"), sameWord(args[i], "by"):
+		case equalFold(args[i], "get"), equalFold(args[i], "by"):
 			i++
-		case sameWord(args[i], "store") && i+1 < len(args):
+		case equalFold(args[i], "store") && i+1 < len(args):
 			store = i + 1 // not skipped: Redis reads "STORE STORE x" as x
 		}
 	}
@@ -50,7 +50,7 @@ const (
 func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	first, end := migrateKeyArg, migrateKeyArg+1
 	for i := migrateFirstOption; i < len(args); i++ {
-		if sameWord(args[i], "keys") {
+		if equalFold(args[i], "keys") {
 			if len(args[migrateKeyArg]) > 0 {
 				return dst // both forms at once: the handler refuses it
 			}
@@ -58,9 +58,9 @@ func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 			break
 		}
 		switch {
-		case sameWord(args[i], "auth"):
+		case equalFold(args[i], "auth"):
 			i++
-		case sameWord(args[i], "auth2"):
+		case equalFold(args[i], "auth2"):
 			i += 2
 		}
 	}
@@ -73,7 +73,7 @@ func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 // setKeys tells SET that reads from SET that does not.
 func setKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	for _, option := range args[3:] {
-		if sameWord(option, "get") {
+		if equalFold(option, "get") {
 			return append(dst, KeyPos{1, RW | Access | Update})
 		}
 	}
@@ -85,9 +85,9 @@ func bitfieldKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	for i := 2; i < len(args); i++ {
 		rest := len(args) - i - 1
 		switch {
-		case sameWord(args[i], "get") && rest >= 2:
+		case equalFold(args[i], "get") && rest >= 2:
 			i += 2
-		case sameWord(args[i], "overflow") && rest >= 1:
+		case equalFold(args[i], "overflow") && rest >= 1:
 			i++
 		default:
 			return append(dst, KeyPos{1, RW | Access | Update})

@@ -61,7 +61,7 @@ func (r *Spec) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate)
 
 // AdmitsArity tells whether a command of this row may have words words, its
 // own name (and its container's) included.
-func (r *Spec) AdmitsArity(argc int) bool {
+func (r *Spec) AcceptsArgCount(argc int) bool {
 	if r.Arity >= 0 {
 		return argc == r.Arity
 	}
@@ -70,12 +70,12 @@ func (r *Spec) AdmitsArity(argc int) bool {
 
 // NamesTime tells whether words may name a time of day, as EXPIREAT and SET with EXAT do. list
 // are a command's documented arguments.
-func NamesTime(list []Arg, args [][]byte) bool {
-	for i := range list {
-		a := &list[i]
+func HasAbsoluteTime(docs []Arg, args [][]byte) bool {
+	for i := range docs {
+		a := &docs[i]
 		if a.Type == ArgUnixTime && (a.Token == "" || slices.ContainsFunc(args, func(w []byte) bool {
 			return len(w) == len(a.Token) && strings.EqualFold(string(w), a.Token)
-		})) || NamesTime(a.Args, args) {
+		})) || HasAbsoluteTime(a.Args, args) {
 			return true
 		}
 	}

@@ -13,7 +13,7 @@ func (t *Table) WriteCount(w *reply.Writer) { w.Int(int64(len(t.top))) }
 // WriteList answers COMMAND LIST; filter is what follows LIST: nothing, or
 // FILTERBY and MODULE, ACLCAT or PATTERN with its argument.
 func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
-	admits, ok := listFilter(filter)
+	matches, ok := listFilter(filter)
 	if !ok {
 		w.Error(reply.ErrSyntax)
 		return
@@ -24,7 +24,7 @@ func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 	}
 	var names []string
 	for _, info := range t.all {
-		if info.Flags&Internal == 0 && admits(info) {
+		if info.Flags&Internal == 0 && matches(info) {
 			names = append(names, info.FullName)
 		}
 	}
@@ -34,22 +34,22 @@ func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 	}
 }
 
-func listFilter(args [][]byte) (admits func(*Info) bool, ok bool) {
+func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	if len(args) == 0 {
 		return func(*Info) bool { return true }, true
 	}
-	if len(args) != 3 || !sameWord(args[0], "filterby") {
+	if len(args) != 3 || !equalFold(args[0], "filterby") {
 		return nil, false
 	}
 	by, wanted := args[1], args[2]
 	switch {
-	case sameWord(by, "module"):
+	case equalFold(by, "module"):
 		// No module can be loaded, so none has a command.
 		return func(*Info) bool { return false }, true
-	case sameWord(by, "aclcat"):
+	case equalFold(by, "aclcat"):
 		cat := ParseCategory(wanted)
 		return func(info *Info) bool { return info.cats&cat != 0 }, true
-	case sameWord(by, "pattern"):
+	case equalFold(by, "pattern"):
 		return func(info *Info) bool {
 			return glob.Match(wanted, []byte(info.FullName), true)
 		}, true
@@ -104,7 +104,7 @@ func (t *Table) keysOf(args [][]byte) ([]KeyPos, reply.Error) {
 		return nil, errNoSuchCommand
 	case !info.HasKeys():
 		return nil, errNoKeys
-	case !info.AdmitsArity(len(args)):
+	case !info.AcceptsArgCount(len(args)):
 		return nil, errArgCount
 	}
 	keys, err := Keys(info, args, nil)

@@ -9,7 +9,7 @@ func (t *Table) WriteDocs(w *reply.Writer, names [][]byte) {
 	if len(names) > 0 {
 		infos = nil
 		for _, name := range names {
-			if info := t.Named(name); info != nil {
+			if info := t.ByFullName(name); info != nil {
 				infos = append(infos, info)
 			}
 		}

@@ -20,7 +20,7 @@ func (t *Table) WriteInfo(w *reply.Writer, names [][]byte) {
 		if w.Exceeded() {
 			return
 		}
-		if info := t.Named(name); info != nil {
+		if info := t.ByFullName(name); info != nil {
 			info.writeInfo(w)
 		} else {
 			w.Null()

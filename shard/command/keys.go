@@ -43,15 +43,15 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 		return append(dst, KeyPos{info.KeyPos, info.Spec.Keys[0].Access}), nil
 	}
 	start := len(dst)
-	dst, fit := info.Spec.specKeys(args, dst)
-	if info.find != nil && !fit {
-		dst, fit = info.find(args, dst[:start]), true
+	dst, complete := info.Spec.specKeys(args, dst)
+	if info.find != nil && !complete {
+		dst, complete = info.find(args, dst[:start]), true
 	}
-	if fit && len(dst) > start {
+	if complete && len(dst) > start {
 		return dst, nil
 	}
-	if loose := info.Spec.looseKeys(args, dst[:start]); len(loose) > start {
-		return loose, nil
+	if lenient := info.Spec.lenientKeys(args, dst[:start]); len(lenient) > start {
+		return lenient, nil
 	}
 	if !info.HasKeys() || info.Flags&NoMandatoryKeys != 0 {
 		return dst[:start], nil
@@ -61,8 +61,8 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 
 // specKeys finds keys by the row's specs; fit tells whether all of them fit the
 // arguments and suffice for them.
-func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, fit bool) {
-	fit = true
+func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, complete bool) {
+	complete = true
 	for i := range r.Keys {
 		spec := &r.Keys[i]
 		if spec.Access&NotKey != 0 {
@@ -70,20 +70,20 @@ func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, fit bool) {
 		}
 		first := spec.begin(args)
 		if first == 0 {
-			fit = fit && !spec.unknown()
+			complete = complete && !spec.unknown()
 			continue
 		}
 		first, last, ok := spec.bounds(args, first)
 		if !ok {
-			fit = false
+			complete = false
 			continue
 		}
 		for pos := first; pos <= last; pos += spec.Find.Step {
 			dst = append(dst, KeyPos{pos, spec.Access})
 		}
-		fit = fit && !spec.insufficient()
+		complete = complete && !spec.insufficient()
 	}
-	return dst, fit
+	return dst, complete
 }
 
 // begin is where the search for keys begins; 0: the keyword is not there.
@@ -93,14 +93,14 @@ func (s *KeySpec) begin(args [][]byte) int {
 	}
 	if s.Begin.StartFrom > 0 {
 		for i := s.Begin.StartFrom; i < len(args)-1; i++ {
-			if sameWord(args[i], s.Begin.Keyword) {
+			if equalFold(args[i], s.Begin.Keyword) {
 				return i + 1
 			}
 		}
 		return 0
 	}
 	for i := len(args) + s.Begin.StartFrom; i > 1; i-- {
-		if sameWord(args[i], s.Begin.Keyword) {
+		if equalFold(args[i], s.Begin.Keyword) {
 			return i + 1
 		}
 	}
@@ -137,7 +137,7 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 // looseKeys is what Redis falls back to where a count of keys is not written
 // as it should be ("+2", " 2", "2x"): it reads the number that the word begins
 // with, and the keys so found have no known access.
-func (r *Spec) looseKeys(args [][]byte, dst []KeyPos) []KeyPos {
+func (r *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	store, counted := 0, (*KeySpec)(nil)
 	for i := range r.Keys {
 		if r.Keys[i].Find.ByCount {
@@ -197,7 +197,7 @@ func leadingInt(b []byte) int32 {
 }
 
 // sameWord compares without case; keyword is as a row writes it, in any case.
-func sameWord(word []byte, keyword string) bool {
+func equalFold(word []byte, keyword string) bool {
 	if len(word) != len(keyword) {
 		return false
 	}

@@ -7,7 +7,7 @@ import "encoding/binary"
 const maxName = 24
 
 // word is a name in lower case, padded with zeros.
-type word [3]uint64
+type packedName [3]uint64
 
 // nameIndex finds Infos by name: open addressing with linear probing, at most a
 // quarter full, so that most names are found at the first slot.
@@ -17,7 +17,7 @@ type nameIndex struct {
 }
 
 type nameSlot struct {
-	name word
+	name packedName
 	size uint64
 	info *Info // nil: free
 }
@@ -66,7 +66,7 @@ func (x *nameIndex) find(name []byte) *Info {
 
 // findShort finds a name of less than one word: those that clients say most.
 func (x *nameIndex) findShort(name, size uint64) *Info {
-	for i := hashName(word{name}, size) >> x.shift; ; i++ {
+	for i := hashName(packedName{name}, size) >> x.shift; ; i++ {
 		slot := &x.slots[i&uint64(len(x.slots)-1)]
 		if slot.info == nil || (slot.name[0] == name && slot.size == size) {
 			return slot.info
@@ -83,17 +83,17 @@ const (
 )
 
 // hashName mixes into the highest bits, the only ones that are used.
-func hashName(name word, size uint64) uint64 {
+func hashName(name packedName, size uint64) uint64 {
 	return (name[0]^size)*mixFirst ^ name[1]*mixSecond ^ name[2]*mixThird
 }
 
 // packName reads name, of at most maxName bytes, as a lower-case word.
-func packName(name []byte) (word, uint64) {
+func packName(name []byte) (packedName, uint64) {
 	size := len(name)
 	if size < 8 {
-		return word{lowerBytes(packShort(name))}, uint64(size)
+		return packedName{lowerBytes(packShort(name))}, uint64(size)
 	}
-	w := word{lowerBytes(binary.LittleEndian.Uint64(name))}
+	w := packedName{lowerBytes(binary.LittleEndian.Uint64(name))}
 	switch {
 	case size <= 16:
 		w[1] = lowerBytes(packTail(name, size-8))

@@ -22,7 +22,7 @@ type Spec struct {
 	// OfNode tells that at a port of a Redis Cluster the command is about this node alone,
 	// its shards, clients and channels: clients that are made for clusters say it to every
 	// node and put the answers together.
-	OfNode     bool
+	NodeScoped bool
 	Args       []Arg
 	History    []Change // for COMMAND DOCS, oldest first
 	Deprecated string   // Redis version that advised against it; empty: none did
@@ -102,7 +102,7 @@ const (
 	BySHA
 	// Varies marks commands on one key whose result depends on more than their arguments and
 	// the key's value: on the time of day, on chance, or on other keys.
-	Varies
+	Nondeterministic
 )
 
 // Route tells the router how a command travels. It is switched on once.

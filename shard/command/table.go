@@ -33,7 +33,7 @@ func (i *Info) Categories() Category { return i.cats }
 // Table is the commands that a node knows.
 type Table struct {
 	all      []*Info // by ID
-	numbered []*Info // by Number, nil: no such command
+	byNumber []*Info // by Number, nil: no such command
 	top      []*Info // commands that clients can name, without subcommands
 	names    nameIndex
 	internal map[string]*Info
@@ -43,11 +43,11 @@ type Table struct {
 // subcommand's after its container's. It fails on two rows of one name and on a
 // row that contradicts itself, and says which.
 func NewTable(lists ...[]*Spec) (*Table, error) {
-	rows := 0
+	count := 0
 	for _, list := range lists {
-		rows += len(list)
+		count += len(list)
 	}
-	t := &Table{names: newNameIndex(rows), internal: map[string]*Info{}}
+	t := &Table{names: newNameIndex(count), internal: map[string]*Info{}}
 	for _, list := range lists {
 		for _, spec := range list {
 			if err := t.add(spec); err != nil {
@@ -55,50 +55,50 @@ func NewTable(lists ...[]*Spec) (*Table, error) {
 			}
 		}
 	}
-	return t, t.number()
+	return t, t.indexByNumber()
 }
 
 // MaxNumber bounds the numbers of commands.
 const MaxNumber = 1<<11 - 1
 
 // number finds out which command has which number.
-func (t *Table) number() error {
-	t.numbered = make([]*Info, 1)
+func (t *Table) indexByNumber() error {
+	t.byNumber = make([]*Info, 1)
 	for _, info := range t.all {
-		for int(info.Number) >= len(t.numbered) {
-			t.numbered = append(t.numbered, nil)
+		for int(info.Number) >= len(t.byNumber) {
+			t.byNumber = append(t.byNumber, nil)
 		}
-		if other := t.numbered[info.Number]; other != nil {
+		if other := t.byNumber[info.Number]; other != nil {
 			return fmt.Errorf("command %q: has the number of %q", info.FullName, other.FullName)
 		}
 		if info.Number != 0 {
-			t.numbered[info.Number] = info
+			t.byNumber[info.Number] = info
 		}
 	}
 	for _, info := range t.all {
 		if info.Number == 0 {
-			info.Number = uint16(len(t.numbered))
-			t.numbered = append(t.numbered, info)
+			info.Number = uint16(len(t.byNumber))
+			t.byNumber = append(t.byNumber, info)
 		}
 	}
-	if len(t.numbered) > MaxNumber+1 {
-		return fmt.Errorf("a command has the number %d, and %d is the last one", len(t.numbered)-1, MaxNumber)
+	if len(t.byNumber) > MaxNumber+1 {
+		return fmt.Errorf("a command has the number %d, and %d is the last one", len(t.byNumber)-1, MaxNumber)
 	}
 	return nil
 }
 
 // Numbered is the command with this number, nil if the table has none.
-func (t *Table) Numbered(n uint64) *Info {
-	if n >= uint64(len(t.numbered)) {
+func (t *Table) ByNumber(n uint64) *Info {
+	if n >= uint64(len(t.byNumber)) {
 		return nil
 	}
-	return t.numbered[n]
+	return t.byNumber[n]
 }
 
 // Numbers returns the numbers of all commands as a set for directory.Member.
-func (t *Table) Numbers() string {
-	set := make([]byte, (len(t.numbered)+7)/8)
-	for n, info := range t.numbered {
+func (t *Table) NumberSet() string {
+	set := make([]byte, (len(t.byNumber)+7)/8)
+	for n, info := range t.byNumber {
 		if info != nil {
 			set[n/8] |= 1 << (n % 8)
 		}
@@ -107,7 +107,7 @@ func (t *Table) Numbers() string {
 }
 
 func (t *Table) add(spec *Spec) error {
-	info, err := t.enter(spec, nil)
+	info, err := t.register(spec, nil)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (t *Table) add(spec *Spec) error {
 	t.top = append(t.top, info)
 	info.subs = newNameIndex(len(spec.Subs))
 	for _, sub := range spec.Subs {
-		child, err := t.enter(sub, info)
+		child, err := t.register(sub, info)
 		if err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (t *Table) addInternal(info *Info) error {
 }
 
 // enter checks row and gives it the next ID.
-func (t *Table) enter(spec *Spec, parent *Info) (*Info, error) {
+func (t *Table) register(spec *Spec, parent *Info) (*Info, error) {
 	info := &Info{Spec: spec, ID: len(t.all), Number: spec.Number, Parent: parent}
 	var container *Spec
 	if parent != nil {
@@ -202,7 +202,7 @@ func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 		}
 		info = sub
 	}
-	if !info.AdmitsArity(len(args)) {
+	if !info.AcceptsArgCount(len(args)) {
 		return info, reply.WrongArity(info.FullName)
 	}
 	return info, ""
@@ -210,7 +210,7 @@ func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 
 // Named finds a command by its full name ("get", "config|get") in any case, as
 // COMMAND INFO does, or answers nil.
-func (t *Table) Named(full []byte) *Info {
+func (t *Table) ByFullName(full []byte) *Info {
 	for i, c := range full {
 		if c != '|' {
 			continue

@@ -46,7 +46,7 @@ func TestLookupFindsEveryNameInAnyCase(t *testing.T) {
 				t.Errorf("%q finds %v, not %s", name, got, info.FullName)
 			}
 		}
-		if got := table.Named([]byte(strings.ToUpper(info.FullName))); got != info {
+		if got := table.ByFullName([]byte(strings.ToUpper(info.FullName))); got != info {
 			t.Errorf("full name %q finds %v", info.FullName, got)
 		}
 	}
@@ -98,7 +98,7 @@ func TestInternalRowsAreHidden(t *testing.T) {
 	if info == nil || info.Spec != internalRows[0] || table.ByID(info.ID) != info {
 		t.Fatalf("Internal(%q) = %v", name, info)
 	}
-	if table.Lookup([]byte(name)) != nil || table.Named([]byte(name)) != nil {
+	if table.Lookup([]byte(name)) != nil || table.ByFullName([]byte(name)) != nil {
 		t.Error("a client can name an internal command")
 	}
 	if _, refusal := table.Resolve(words(name + " a b")); !strings.HasPrefix(string(refusal), "ERR unknown command") {
@@ -155,7 +155,7 @@ func TestKeyPos(t *testing.T) {
 		"get": 1, "set": 1, "object|encoding": 2, "memory|usage": 2, "bitfield": 1,
 		"mget": 0, "eval": 0, "sort": 0, "migrate": 0, "copy": 0, "ping": 0, "spublish": 0, "xread": 0,
 	} {
-		if got := table.Named([]byte(name)).KeyPos; got != want {
+		if got := table.ByFullName([]byte(name)).KeyPos; got != want {
 			t.Errorf("%s: KeyPos %d, want %d", name, got, want)
 		}
 	}
@@ -268,16 +268,16 @@ func TestNumbers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for n, want := range map[uint64]string{2: "a", 9: "b", 10: "test"} {
-		if info := table.Numbered(n); info == nil || info.Name != want || uint64(info.Number) != n {
+		if info := table.ByNumber(n); info == nil || info.Name != want || uint64(info.Number) != n {
 			t.Errorf("number %d is %v, want %s", n, info, want)
 		}
 	}
 	for _, n := range []uint64{0, 1, 3, 11, 1 << 40} {
-		if info := table.Numbered(n); info != nil {
+		if info := table.ByNumber(n); info != nil {
 			t.Errorf("number %d is %s", n, info.Name)
 		}
 	}
-	if got := table.Numbers(); got != "\x04\x06" {
+	if got := table.NumberSet(); got != "\x04\x06" {
 		t.Errorf("numbers %q", got)
 	}
 	if _, err := command.NewTable([]*command.Spec{row("a", 2), row("b", 2)}); err == nil {

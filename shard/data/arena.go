@@ -41,7 +41,7 @@ type page struct {
 
 // full tells whether the page has no room for another block of so many units.
 func (p *page) full(units uint16) bool {
-	return p.free == noBlock && int(p.bump)+int(units) > leastPart/unit<<(p.size&sizeMask)
+	return p.free == noBlock && int(p.bump)+int(units) > minSubpageBytes/unit<<(p.size&sizeMask)
 }
 
 func (p *page) bytes() int64 { return sizeBytes(p.size) }
@@ -50,19 +50,19 @@ func (p *page) bytes() int64 { return sizeBytes(p.size) }
 type Arena struct {
 	// Keeps makes each size class keep its last page, for an arena that is filled and
 	// emptied again and again: a page may cost a page fault, and the other way another.
-	Keeps bool
+	RetainPages bool
 
-	sums                     // first, with the other fields that PrefetchArena fetches
-	base    []unsafe.Pointer // of each page; nil: not held
-	pages   []page
-	partial [numClasses]int32
-	ofClass [numClasses]uint32 // units in the pages of each class
-	spare   []int32            // numbers of pages that are not held
+	arenaCounters                   // first, with the other fields that PrefetchArena fetches
+	base           []unsafe.Pointer // of each page; nil: not held
+	pages          []page
+	partial        [numClasses]int32
+	classPageUnits [numClasses]uint32 // units in the pages of each class
+	spare          []int32            // numbers of pages that are not held
 	// empty is a page that is held but in no class, or noPage. A collection that grows
 	// goes through many classes: each takes a page which the one before has left.
-	empty   int32
-	held    *holding
-	cleanup runtime.Cleanup
+	empty     int32
+	resources *arenaResources
+	cleanup   runtime.Cleanup
 
 	large     []largeRecord
 	largeFree []uint32
@@ -71,7 +71,7 @@ type Arena struct {
 }
 
 // sums are what an arena holds.
-type sums struct {
+type arenaCounters struct {
 	used      int64 // bytes in live blocks, and in large records
 	resident  int64 // bytes in pages
 	largeUsed int64
@@ -87,19 +87,19 @@ const TableBytes = 8
 // NewArena returns an empty arena. Its memory goes back to the pool at Close, or
 // when the arena is garbage.
 func NewArena() *Arena {
-	a := &Arena{large: make([]largeRecord, 1), held: &holding{}, empty: noPage}
+	a := &Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
 	a.maxPages = maxPages
 	for i := range a.partial {
 		a.partial[i] = noPage
 	}
-	a.cleanup = runtime.AddCleanup(a, (*holding).release, a.held)
+	a.cleanup = runtime.AddCleanup(a, (*arenaResources).release, a.resources)
 	return a
 }
 
 // Close gives all memory back. No Ref is valid afterwards.
 func (a *Arena) Close() {
 	a.cleanup.Stop()
-	a.held.release()
+	a.resources.release()
 	*a = *NewArena()
 }
 
@@ -119,7 +119,7 @@ func (a *Arena) alloc(n int) Ref {
 	class := classOf[(n+unit-1)/unit]
 	i := a.partial[class]
 	if i == noPage {
-		i = a.takePage(int8(class))
+		i = a.addPage(int8(class))
 	}
 	p := &a.pages[i]
 	units := classUnits[class]
@@ -155,9 +155,9 @@ func (a *Arena) release(r Ref) {
 	if wasFull {
 		a.link(i, class)
 	}
-	if p.live == 0 && !(a.Keeps && p.next == noPage && p.prev == noPage) {
+	if p.live == 0 && !(a.RetainPages && p.next == noPage && p.prev == noPage) {
 		a.unlink(i, class)
-		a.ofClass[class] -= uint32(p.bytes() / unit)
+		a.classPageUnits[class] -= uint32(p.bytes() / unit)
 		a.retire(i)
 	}
 }
@@ -184,37 +184,37 @@ func (a *Arena) unlink(i int32, class uint8) {
 }
 
 // takePage gets an empty page and gives it to class.
-func (a *Arena) takePage(class int8) int32 {
+func (a *Arena) addPage(class int8) int32 {
 	size := uint8(fullSize)
-	if !a.Keeps {
-		size = nextSize(class, a.ofClass[class])
+	if !a.RetainPages {
+		size = nextPageSize(class, a.classPageUnits[class])
 	}
-	if a.empty != noPage && (a.pages[a.empty].size > size || a.pages[a.empty].size < leastSize[class]) {
+	if a.empty != noPage && (a.pages[a.empty].size > size || a.pages[a.empty].size < minPageSize[class]) {
 		a.Trim()
 	}
 	i := a.empty
 	if a.empty = noPage; i == noPage {
-		i = a.hold(size)
+		i = a.acquirePage(size)
 	}
 	p := &a.pages[i]
 	*p = page{class: class, size: p.size, free: noBlock}
-	a.ofClass[class] += uint32(p.bytes() / unit)
+	a.classPageUnits[class] += uint32(p.bytes() / unit)
 	a.link(i, uint8(class))
 	return i
 }
 
 // nextSize is how large the next page of a class is to be that has so many units: a part of
 // them, so that what its records do not fill is never much beside them.
-func nextSize(class int8, has uint32) uint8 {
-	size := leastSize[class]
-	for size < fullSize && uint32(sizeBytes(size+1)/unit) <= has/growthPart {
+func nextPageSize(class int8, units uint32) uint8 {
+	size := minPageSize[class]
+	for size < fullSize && uint32(sizeBytes(size+1)/unit) <= units/pageGrowthDivisor {
 		size++
 	}
 	return size
 }
 
 // hold takes a page from the pool.
-func (a *Arena) hold(size uint8) int32 {
+func (a *Arena) acquirePage(size uint8) int32 {
 	if len(a.spare) == 0 {
 		if len(a.pages) >= a.maxPages {
 			panic("data: arena is full: a shard holds at most 16 GiB of records")
@@ -224,11 +224,11 @@ func (a *Arena) hold(size uint8) int32 {
 		}
 		a.spare = append(a.spare, int32(len(a.pages)))
 		a.pages, a.base = append(a.pages, page{class: -1}), append(a.base, nil)
-		a.held.pages, a.held.base = a.pages, a.base
+		a.resources.pages, a.resources.base = a.pages, a.base
 	}
 	i := a.spare[len(a.spare)-1]
 	a.spare = a.spare[:len(a.spare)-1]
-	a.base[i] = parts.take(size)
+	a.base[i] = subpages.get(size)
 	a.pages[i].size = size
 	a.resident += sizeBytes(size)
 	return i
@@ -238,11 +238,11 @@ func (a *Arena) hold(size uint8) int32 {
 // next class that needs a page, until Trim or the end of the last record.
 func (a *Arena) retire(i int32) {
 	a.pages[i].class = -1
-	if a.empty == noPage && a.resident > a.pages[i].bytes() && !a.Keeps {
+	if a.empty == noPage && a.resident > a.pages[i].bytes() && !a.RetainPages {
 		a.empty = i
 		return
 	}
-	a.giveBack(i)
+	a.releasePage(i)
 	if a.empty != noPage && a.resident == a.pages[a.empty].bytes() {
 		a.Trim()
 	}
@@ -255,14 +255,14 @@ func (a *Arena) Trim() {
 		a.releaseLargeIndex()
 	}
 	if a.empty != noPage {
-		a.giveBack(a.empty)
+		a.releasePage(a.empty)
 		a.empty = noPage
 	}
 }
 
-func (a *Arena) giveBack(i int32) {
+func (a *Arena) releasePage(i int32) {
 	a.resident -= a.pages[i].bytes()
-	parts.give(a.base[i], a.pages[i].size)
+	subpages.put(a.base[i], a.pages[i].size)
 	a.base[i] = nil
 	a.spare = append(a.spare, i)
 }

@@ -13,9 +13,9 @@ const (
 
 // leastSize is that of the smallest pages that a class takes: at most a quarter of them is too
 // little for another block.
-var leastSize = leastSizes()
+var minPageSize = minPageSizes()
 
-func leastSizes() (sizes [numClasses]uint8) {
+func minPageSizes() (sizes [numClasses]uint8) {
 	for class, units := range classUnits {
 		block, size := int64(units)*unit, uint8(0)
 		for sizeBytes(size)/block*block < sizeBytes(size)*3/4 {

@@ -9,7 +9,7 @@ import (
 
 const (
 	// LeastExtent is the size in bytes from which on a value has an extent of its own.
-	LeastExtent = 32 << 10
+	MinExtentSize = 32 << 10
 	// extentPage is the grain in which the operating system gives memory.
 	extentPage = 4 << 10
 	// extentSteps is how many sizes there are from one power of two to the next.
@@ -25,29 +25,29 @@ const (
 // that a value which was read from a socket stays where it was read to. Several may hold it;
 // its memory is given back once the last has released it.
 type Extent struct {
-	room    []byte
-	holders atomic.Int32
-	offers  []*byte  // where the values begin that are offered in it
-	first   [1]*byte // mostly the room of offers
+	buf          []byte
+	refs         atomic.Int32
+	offers       []*byte  // where the values begin that are offered in it
+	inlineOffers [1]*byte // mostly the room of offers
 }
 
 // NewExtent returns an extent with room for n bytes, whose content is undefined. The caller
 // holds it.
 func NewExtent(n int) *Extent {
-	e := &Extent{room: extents.take(max(n, LeastExtent))}
-	e.offers = e.first[:0]
-	e.holders.Store(1)
+	e := &Extent{buf: extents.get(max(n, MinExtentSize))}
+	e.offers = e.inlineOffers[:0]
+	e.refs.Store(1)
 	return e
 }
 
 // Room returns the extent's memory.
-func (e *Extent) Room() []byte { return e.room }
+func (e *Extent) Bytes() []byte { return e.buf }
 
 // Release ends the caller's hold.
 func (e *Extent) Release() {
-	if e.holders.Add(-1) == 0 {
-		extents.give(e.room)
-		e.room = nil
+	if e.refs.Add(-1) == 0 {
+		extents.put(e.buf)
+		e.buf = nil
 	}
 }
 
@@ -55,7 +55,7 @@ func (e *Extent) Release() {
 // takes them over, instead of copying them. Nobody writes to them from then on as long as the
 // caller holds the extent. It returns the part. The offer ends with Withdraw.
 func (e *Extent) Offer(part []byte) []byte {
-	if len(part) < LeastExtent {
+	if len(part) < MinExtentSize {
 		return part
 	}
 	at := unsafe.SliceData(part)
@@ -78,7 +78,7 @@ func (e *Extent) Withdraw() {
 }
 
 // Offered tells whether val is offered in an extent.
-func Offered(val []byte) bool { return len(val) >= LeastExtent && isOffered(val) }
+func Offered(val []byte) bool { return len(val) >= MinExtentSize && isOffered(val) }
 
 func isOffered(val []byte) bool {
 	extents.mu.Lock()
@@ -87,12 +87,12 @@ func isOffered(val []byte) bool {
 }
 
 // offered returns the extent that val was offered in, held for the caller, or nil.
-func offered(val []byte) *Extent {
+func acquireOffered(val []byte) *Extent {
 	extents.mu.Lock()
 	defer extents.mu.Unlock()
 	e := extents.offers[unsafe.SliceData(val)]
 	if e != nil {
-		e.holders.Add(1)
+		e.refs.Add(1)
 	}
 	return e
 }
@@ -105,81 +105,81 @@ var extents = extentPool{offers: map[*byte]*Extent{}}
 // much again as reading a value into it.
 type extentPool struct {
 	mu     sync.Mutex
-	sizes  [64 * extentSteps]extentSize
-	fresh  []byte // mapped and never used
+	sizes  [64 * extentSteps]extentClass
+	unused []byte // mapped and never used
 	idle   int    // bytes in all warm lists
-	lent   int    // bytes in extents that are in use
+	inUse  int    // bytes in extents that are in use
 	offers map[*byte]*Extent
 }
 
 // extentSize is the room of one size that nobody uses.
-type extentSize struct {
-	warm  [][]byte // has memory; the last is taken first
-	cold  [][]byte // has none
-	least int      // the fewest that were warm since the last tidy: that many are not needed
+type extentClass struct {
+	warm    [][]byte // has memory; the last is taken first
+	cold    [][]byte // has none
+	minWarm int      // the fewest that were warm since the last tidy: that many are not needed
 }
 
 // sizeOfExtent returns the number of the smallest size that holds n bytes, and its bytes.
-func sizeOfExtent(n int) (number, bytes int) {
+func extentClassOf(n int) (number, bytes int) {
 	pages := (n + extentPage - 1) / extentPage
 	shift := max(bits.Len(uint(pages-1))-bits.Len(extentSteps), 0)
 	steps := (pages + 1<<shift - 1) >> shift
 	return shift*extentSteps + steps, steps << shift * extentPage
 }
 
-func (p *extentPool) take(n int) []byte {
-	number, n := sizeOfExtent(n)
+func (p *extentPool) get(n int) []byte {
+	number, n := extentClassOf(n)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lent += n
+	p.inUse += n
 	s := &p.sizes[number]
 	if k := len(s.warm) - 1; k >= 0 {
-		room := s.warm[k]
+		buf := s.warm[k]
 		s.warm = s.warm[:k]
-		s.least = min(s.least, k)
+		s.minWarm = min(s.minWarm, k)
 		p.idle -= n
-		return room
+		return buf
 	}
 	if k := len(s.cold) - 1; k >= 0 {
-		room := s.cold[k]
+		buf := s.cold[k]
 		s.cold = s.cold[:k]
-		return room
+		return buf
 	}
-	if len(p.fresh) < n { // what is left has no memory yet, and costs none
-		p.fresh = mapMemory(max(extentRegion, n))
-		adviseSmall(p.fresh)
+	if len(p.unused) < n { // what is left has no memory yet, and costs none
+		p.unused = mapMemory(max(extentRegion, n))
+		adviseSmall(p.unused)
 	}
-	room := p.fresh[:n:n]
-	p.fresh = p.fresh[n:]
-	return room
+	buf := p.unused[:n:n]
+	p.unused = p.unused[n:]
+	return buf
 }
 
-func (p *extentPool) give(room []byte) {
-	number, n := sizeOfExtent(len(room))
+func (p *extentPool) put(buf []byte) {
+	number, n := extentClassOf(len(buf))
 	p.mu.Lock()
-	p.lent -= n
+	p.inUse -= n
 	s := &p.sizes[number]
 	if p.idle+n <= maxIdleExtents {
-		s.warm = append(s.warm, room)
+		s.warm = append(s.warm, buf)
 		p.idle += n
 		p.mu.Unlock()
 		return
 	}
 	p.mu.Unlock()
-	p.cool(s, room)
+	p.discardToCold(s, buf)
 }
 
 // cool discards room that is in no list.
-func (p *extentPool) cool(s *extentSize, room []byte) {
-	discard(room)
+func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
+	discard(buf)
 	p.mu.Lock()
-	s.cold = append(s.cold, room)
+	s.cold = append(s.cold, buf)
 	p.mu.Unlock()
 }
 
 // tidy discards what was not needed since the last time, half of it at once, so that memory
 // which is needed now and then stays for a while.
-func (p *extentPool) tidy() {
+func (p *extentPool) reclaim() {
 	for i := range p.sizes {
 		s := &p.sizes[i]
 		p.mu.Lock()
@@ -187,16 +187,16 @@ func (p *extentPool) tidy() {
 			p.mu.Unlock()
 			continue
 		}
-		n := (s.least + 1) / 2
+		n := (s.minWarm + 1) / 2
 		spare := append([][]byte(nil), s.warm[:n]...)
 		s.warm = append(s.warm[:0], s.warm[n:]...)
-		s.least = len(s.warm)
-		for _, room := range spare {
-			p.idle -= len(room)
+		s.minWarm = len(s.warm)
+		for _, buf := range spare {
+			p.idle -= len(buf)
 		}
 		p.mu.Unlock()
-		for _, room := range spare {
-			p.cool(s, room)
+		for _, buf := range spare {
+			p.discardToCold(s, buf)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 func TestSizesOfExtents(t *testing.T) {
 	last := 0
 	for n := 1; n < 1<<30; n += 1 + n/97 {
-		number, bytes := sizeOfExtent(n)
-		if again, same := sizeOfExtent(bytes); bytes < n || n > LeastExtent && bytes > n+n/7+extentPage || again != number || same != bytes {
+		number, bytes := extentClassOf(n)
+		if again, same := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage || again != number || same != bytes {
 			t.Fatalf("%d bytes: size %d of %d bytes, which is size %d of %d", n, number, bytes, again, same)
 		}
 		if number < last {
@@ -33,7 +33,7 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 	for step := range 5000 {
 		switch {
 		case len(held) < 50 || len(held) < 300 && r.IntN(2) == 0:
-			room := p.take(LeastExtent + r.IntN(1<<r.IntN(22)))
+			room := p.get(MinExtentSize + r.IntN(1<<r.IntN(22)))
 			mark := byte(step)
 			room[0], room[len(room)-1] = mark, mark
 			held = append(held, taken{room, mark})
@@ -45,20 +45,20 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 			}
 			held[i] = held[len(held)-1]
 			held = held[:len(held)-1]
-			p.give(h.room)
+			p.put(h.room)
 		}
 		if idle = max(idle, p.idle); p.idle > maxIdleExtents || p.idle < 0 {
 			t.Fatalf("%d bytes idle", p.idle)
 		}
 		if r.IntN(500) == 0 {
-			p.tidy()
+			p.reclaim()
 		}
 	}
 	for _, h := range held {
-		p.give(h.room)
+		p.put(h.room)
 	}
 	for range 64 {
-		p.tidy()
+		p.reclaim()
 	}
 	if idle == 0 || p.idle != 0 {
 		t.Errorf("%d bytes idle at most, %d once nobody needs them", idle, p.idle)
@@ -72,12 +72,12 @@ func TestOfferedValue(t *testing.T) {
 	defer a.Close()
 	const n = 100_000
 	e := NewExtent(n + 2)
-	val := e.Offer(e.Room()[:n:n])
+	val := e.Offer(e.Bytes()[:n:n])
 	for i := range val {
 		val[i] = byte(i)
 	}
 	want := bytes.Clone(val)
-	for _, other := range [][]byte{val[1:], bytes.Clone(val), val[:LeastExtent-1], nil} {
+	for _, other := range [][]byte{val[1:], bytes.Clone(val), val[:MinExtentSize-1], nil} {
 		if Offered(other) {
 			t.Fatal("another value counts as the one offered")
 		}
@@ -106,12 +106,12 @@ func TestOfferedValue(t *testing.T) {
 
 // Several values may be parts of one extent, in one arena or in several.
 func TestPartsOfAnExtent(t *testing.T) {
-	e := NewExtent(4 * LeastExtent)
-	room := e.Room()
+	e := NewExtent(4 * MinExtentSize)
+	room := e.Bytes()
 	for i := range room {
-		room[i] = byte(i / LeastExtent)
+		room[i] = byte(i / MinExtentSize)
 	}
-	first, second := e.Offer(room[10:LeastExtent+10]), e.Offer(room[2*LeastExtent:3*LeastExtent])
+	first, second := e.Offer(room[10:MinExtentSize+10]), e.Offer(room[2*MinExtentSize:3*MinExtentSize])
 	a, b := NewArena(), NewArena()
 	want := string(first)
 	r1, r2, r3 := a.AllocVal(0, []byte("1"), first, 0), a.AllocVal(0, []byte("2"), second, 5), b.AllocVal(0, []byte("3"), first, 0)
@@ -120,13 +120,13 @@ func TestPartsOfAnExtent(t *testing.T) {
 	if string(a.Val(r1)) != want || string(b.Val(r3)) != want {
 		t.Error("a value changed when another was freed")
 	}
-	r1 = a.Resize(r1, LeastExtent+1)
+	r1 = a.Resize(r1, MinExtentSize+1)
 	clear(a.Val(r1))
 	a.Close()
-	if string(b.Val(r3)) != want || e.holders.Load() != 1 {
-		t.Errorf("%d hold the extent, not only the last value", e.holders.Load())
+	if string(b.Val(r3)) != want || e.refs.Load() != 1 {
+		t.Errorf("%d hold the extent, not only the last value", e.refs.Load())
 	}
-	if b.Close(); e.room != nil {
+	if b.Close(); e.buf != nil {
 		t.Error("nobody holds the extent, and it has its memory")
 	}
 }

@@ -28,7 +28,7 @@ func (l *largeRecord) bytes() int64 {
 }
 
 // count adds a record's memory, or with sign -1 takes it away.
-func (a *Arena) count(l *largeRecord, sign int64) {
+func (a *Arena) account(l *largeRecord, sign int64) {
 	n := sign * l.bytes()
 	a.used += n
 	a.largeUsed += n
@@ -43,8 +43,8 @@ func (a *Arena) chargeLargeIndex() {
 
 func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 	l := largeRecord{head: uint32(tag), expiry: expiry, key: bytes.Clone(key)}
-	a.makeRoom(&l, vlen, vlen)
-	a.count(&l, 1)
+	a.allocValue(&l, vlen, vlen)
+	a.account(&l, 1)
 	if k := len(a.largeFree); k > 0 {
 		i := a.largeFree[k-1]
 		a.largeFree = a.largeFree[:k-1]
@@ -57,21 +57,21 @@ func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 }
 
 // makeRoom gives a record memory for a value of vlen bytes that may grow to room.
-func (a *Arena) makeRoom(l *largeRecord, vlen, room int) {
-	if l.extent = nil; room < LeastExtent {
-		l.val = slices.Grow([]byte(nil), room)[:vlen] // Unlike make, Grow reveals the size of the allocated block.
+func (a *Arena) allocValue(l *largeRecord, vlen, capacity int) {
+	if l.extent = nil; capacity < MinExtentSize {
+		l.val = slices.Grow([]byte(nil), capacity)[:vlen] // Unlike make, Grow reveals the size of the allocated block.
 		return
 	}
-	l.extent = NewExtent(room)
-	l.val = l.extent.room[:vlen]
-	a.held.addExtent(l.extent)
+	l.extent = NewExtent(capacity)
+	l.val = l.extent.buf[:vlen]
+	a.resources.addExtent(l.extent)
 }
 
 func (a *Arena) freeLarge(r Ref) {
 	l := a.largeAt(r)
-	a.count(l, -1)
+	a.account(l, -1)
 	if l.extent != nil {
-		a.held.dropExtent(l.extent)
+		a.resources.dropExtent(l.extent)
 	}
 	*l = largeRecord{}
 	a.largeFree = append(a.largeFree, uint32(r&^largeBit))
@@ -102,27 +102,27 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	if small <= maxBlock || vlen < cap(l.val)/4 {
 		return a.Move(r, vlen, l.expiry)
 	}
-	a.count(l, -1)
-	if room := vlen; room > cap(l.val) || a.Shared(r) {
-		if room > cap(l.val) {
-			room += room / 4
+	a.account(l, -1)
+	if capacity := vlen; capacity > cap(l.val) || a.Shared(r) {
+		if capacity > cap(l.val) {
+			capacity += capacity / 4
 		}
 		old := *l
-		a.makeRoom(l, vlen, room)
+		a.allocValue(l, vlen, capacity)
 		copy(l.val, old.val)
 		if old.extent != nil {
-			a.held.dropExtent(old.extent)
+			a.resources.dropExtent(old.extent)
 		}
 	}
 	l.val = l.val[:vlen]
-	a.count(l, 1)
+	a.account(l, 1)
 	return r
 }
 
 // Shared tells whether the record's value is also somebody else's, so that it must not be
 // written to before Resize.
 func (a *Arena) Shared(r Ref) bool {
-	return r&largeBit != 0 && a.largeAt(r).extent != nil && a.largeAt(r).extent.holders.Load() > 1
+	return r&largeBit != 0 && a.largeAt(r).extent != nil && a.largeAt(r).extent.refs.Load() > 1
 }
 
 // HoldValue keeps a record's value in memory, as it is now, until the caller releases the extent. It
@@ -132,16 +132,16 @@ func (a *Arena) PinValue(r Ref) *Extent {
 		return nil
 	}
 	e := a.largeAt(r).extent
-	e.holders.Add(1)
+	e.refs.Add(1)
 	return e
 }
 
 // AllocVal is Alloc with a value, which is taken over if it is offered in an extent, else
 // copied.
 func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
-	if len(val) >= LeastExtent {
-		if e := offered(val); e != nil {
-			return a.takeOver(a.allocLarge(tag, key, 0, expiry), e, val)
+	if len(val) >= MinExtentSize {
+		if e := acquireOffered(val); e != nil {
+			return a.adoptExtent(a.allocLarge(tag, key, 0, expiry), e, val)
 		}
 	}
 	r := a.Alloc(tag, key, len(val), expiry)
@@ -151,15 +151,15 @@ func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 
 // SetVal is Resize with a value, which is taken over or copied as by AllocVal.
 func (a *Arena) SetVal(r Ref, val []byte) Ref {
-	if len(val) >= LeastExtent {
-		if e := offered(val); e != nil {
+	if len(val) >= MinExtentSize {
+		if e := acquireOffered(val); e != nil {
 			if r&largeBit == 0 {
 				small := r
 				r = a.allocLarge(a.Tag(small), a.Key(small), 0, a.Expiry(small))
 				a.SetClock(r, a.Clock(small))
 				a.Free(small)
 			}
-			return a.takeOver(r, e, val)
+			return a.adoptExtent(r, e, val)
 		}
 	}
 	r = a.Resize(r, len(val))
@@ -169,15 +169,15 @@ func (a *Arena) SetVal(r Ref, val []byte) Ref {
 
 // takeOver makes val, which is in the extent, the value of a large record. The caller's hold
 // becomes the record's.
-func (a *Arena) takeOver(r Ref, e *Extent, val []byte) Ref {
+func (a *Arena) adoptExtent(r Ref, e *Extent, val []byte) Ref {
 	l := a.largeAt(r)
-	a.count(l, -1)
+	a.account(l, -1)
 	if l.extent != nil {
-		a.held.dropExtent(l.extent)
+		a.resources.dropExtent(l.extent)
 	}
-	from := int(uintptr(unsafe.Pointer(unsafe.SliceData(val))) - uintptr(unsafe.Pointer(unsafe.SliceData(e.room))))
-	l.extent, l.val = e, e.room[from:from+len(val):from+len(val)]
-	a.held.addExtent(e)
-	a.count(l, 1)
+	from := int(uintptr(unsafe.Pointer(unsafe.SliceData(val))) - uintptr(unsafe.Pointer(unsafe.SliceData(e.buf))))
+	l.extent, l.val = e, e.buf[from:from+len(val):from+len(val)]
+	a.resources.addExtent(e)
+	a.account(l, 1)
 	return r
 }

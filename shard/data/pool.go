@@ -27,23 +27,23 @@ const (
 
 // pool lends pages to all arenas of the process, so that many shards share huge
 // pages instead of each filling its own. It and parts are what is shared between shards.
-var pool = pagePool{at: map[uintptr]*block{}}
+var pool = pagePool{byAddr: map[uintptr]*block{}}
 
 // block is a huge page's worth of pages.
 type block struct {
-	base   unsafe.Pointer
-	free   uint32 // a bit for each page that is not lent
-	place  int    // in its list
-	sparse bool   // has small pages
-	idle   bool   // nothing is lent, but the memory is kept
+	base      unsafe.Pointer
+	free      uint32 // a bit for each page that is not lent
+	listIndex int    // in its list
+	sparse    bool   // has small pages
+	idle      bool   // nothing is lent, but the memory is kept
 }
 
-func (b *block) lent() int { return blockPages - bits.OnesCount32(b.free) }
+func (b *block) inUse() int { return blockPages - bits.OnesCount32(b.free) }
 
 // rank is the order in which blocks are taken from, the highest first: those of
 // which more is lent, then those that have memory; fullRank has nothing left.
 func (b *block) rank() int {
-	switch n := b.lent(); {
+	switch n := b.inUse(); {
 	case n > 0:
 		return n + 1
 	case b.idle:
@@ -64,12 +64,12 @@ func (b *block) page(i int) []byte { return b.bytes()[i*pageBytes : (i+1)*pageBy
 type pagePool struct {
 	mu     sync.Mutex
 	byRank [fullRank + 1][]*block
-	at     map[uintptr]*block // by address / blockBytes
+	byAddr map[uintptr]*block // by address / blockBytes
 	idle   int
 }
 
 // take returns a page, whose memory may be dirty.
-func (p *pagePool) take() unsafe.Pointer {
+func (p *pagePool) get() unsafe.Pointer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b := p.fullest()
@@ -85,7 +85,7 @@ func (p *pagePool) take() unsafe.Pointer {
 	}
 	i := bits.TrailingZeros32(b.free)
 	b.free &^= 1 << i
-	if b.sparse && b.lent() >= denseFrom {
+	if b.sparse && b.inUse() >= denseFrom {
 		b.sparse = false
 		adviseHuge(b.bytes())
 	}
@@ -106,51 +106,51 @@ func (p *pagePool) grow() {
 	region := unsafe.Pointer(unsafe.SliceData(mapMemory(regionBytes)))
 	for at := regionBytes - blockBytes; at >= 0; at -= blockBytes { // the lowest is taken first
 		b := &block{base: unsafe.Add(region, at), free: allFree}
-		p.at[uintptr(b.base)/blockBytes] = b
+		p.byAddr[uintptr(b.base)/blockBytes] = b
 		p.list(b)
 	}
 }
 
-func (p *pagePool) give(page unsafe.Pointer) {
+func (p *pagePool) put(page unsafe.Pointer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b := p.at[uintptr(page)/blockBytes]
+	b := p.byAddr[uintptr(page)/blockBytes]
 	i := int(uintptr(page)-uintptr(b.base)) / pageBytes
 	p.unlist(b)
 	defer p.list(b)
 	b.free |= 1 << i
 	switch {
 	case b.free == allFree:
-		p.emptied(b)
+		p.retire(b)
 	case b.sparse:
 		discard(b.page(i))
 	}
 }
 
 // tidyBlocks is how many blocks one Tidy gives small pages: some 100 µs of work.
-const tidyBlocks = 16
+const maxReclaimBlocks = 16
 
 // Tidy gives back memory of blocks that are hardly used. It is to be called a few
 // times a second: what is being emptied or filled at the moment is best left alone.
-func Tidy() {
-	pool.tidy()
-	extents.tidy()
+func Reclaim() {
+	pool.reclaim()
+	extents.reclaim()
 }
 
 // MappedBytes returns how much memory outside Go's heap the whole process is using for pages and extents.
 func MappedBytes() int64 {
 	pages := 0
 	pool.mu.Lock()
-	for lent := 1; lent <= blockPages; lent++ {
-		pages += lent * len(pool.byRank[lent+1])
+	for inUse := 1; inUse <= blockPages; inUse++ {
+		pages += inUse * len(pool.byRank[inUse+1])
 	}
 	pool.mu.Unlock()
 	extents.mu.Lock()
 	defer extents.mu.Unlock()
-	return int64(pages)*pageBytes + int64(extents.lent)
+	return int64(pages)*pageBytes + int64(extents.inUse)
 }
 
-func (p *pagePool) tidy() {
+func (p *pagePool) reclaim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next, done := p.fullest(), 0
@@ -159,16 +159,16 @@ func (p *pagePool) tidy() {
 			if b.sparse || b == next {
 				continue
 			}
-			if done++; done > tidyBlocks {
+			if done++; done > maxReclaimBlocks {
 				return
 			}
-			p.thin(b)
+			p.makeSparse(b)
 		}
 	}
 }
 
 // thin gives the block small pages and discards those that are free.
-func (p *pagePool) thin(b *block) {
+func (p *pagePool) makeSparse(b *block) {
 	b.sparse = true
 	adviseSmall(b.bytes())
 	for free := b.free; free != 0; free &= free - 1 {
@@ -177,7 +177,7 @@ func (p *pagePool) thin(b *block) {
 }
 
 // emptied keeps the memory of a block that nobody uses, or gives it back.
-func (p *pagePool) emptied(b *block) {
+func (p *pagePool) retire(b *block) {
 	if b.sparse {
 		b.sparse = false
 		adviseHuge(b.bytes())
@@ -193,40 +193,40 @@ func (p *pagePool) emptied(b *block) {
 func (p *pagePool) unlist(b *block) {
 	list := p.byRank[b.rank()]
 	last := list[len(list)-1]
-	list[b.place], last.place = last, b.place
+	list[b.listIndex], last.listIndex = last, b.listIndex
 	list[len(list)-1] = nil
 	p.byRank[b.rank()] = list[:len(list)-1]
 }
 
 func (p *pagePool) list(b *block) {
 	list := &p.byRank[b.rank()]
-	b.place = len(*list)
+	b.listIndex = len(*list)
 	*list = append(*list, b)
 }
 
 // holding is the pages and extents that an arena holds, apart from the arena itself so that
 // they can be given back when it is garbage.
-type holding struct {
+type arenaResources struct {
 	base    []unsafe.Pointer // the arena's
 	pages   []page           // the arena's
 	extents map[*Extent]int  // how many records have their values in it
 }
 
-func (h *holding) addExtent(e *Extent) {
+func (h *arenaResources) addExtent(e *Extent) {
 	if h.extents == nil {
 		h.extents = map[*Extent]int{}
 	}
 	h.extents[e]++
 }
 
-func (h *holding) dropExtent(e *Extent) {
+func (h *arenaResources) dropExtent(e *Extent) {
 	if h.extents[e]--; h.extents[e] == 0 {
 		delete(h.extents, e)
 	}
 	e.Release()
 }
 
-func (h *holding) release() {
+func (h *arenaResources) release() {
 	for e, times := range h.extents {
 		for range times {
 			e.Release()
@@ -234,8 +234,8 @@ func (h *holding) release() {
 	}
 	for i, base := range h.base {
 		if base != nil {
-			parts.give(base, h.pages[i].size)
+			subpages.put(base, h.pages[i].size)
 		}
 	}
-	*h = holding{}
+	*h = arenaResources{}
 }

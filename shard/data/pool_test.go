@@ -11,9 +11,9 @@ func (p *pagePool) census(t *testing.T) (lent, sparse, idle int) {
 	t.Helper()
 	for rank, list := range p.byRank {
 		for i, b := range list {
-			n := b.lent()
-			if b.rank() != rank || b.place != i {
-				t.Fatalf("a block of rank %d is number %d of list %d and says %d", b.rank(), i, rank, b.place)
+			n := b.inUse()
+			if b.rank() != rank || b.listIndex != i {
+				t.Fatalf("a block of rank %d is number %d of list %d and says %d", b.rank(), i, rank, b.listIndex)
 			}
 			lent += n
 			if b.sparse {
@@ -34,7 +34,7 @@ func (p *pagePool) census(t *testing.T) (lent, sparse, idle int) {
 }
 
 func TestPoolLendsEachPageOnce(t *testing.T) {
-	p := pagePool{at: map[uintptr]*block{}}
+	p := pagePool{byAddr: map[uintptr]*block{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	var held []unsafe.Pointer
 	out := map[unsafe.Pointer]bool{}
@@ -43,11 +43,11 @@ func TestPoolLendsEachPageOnce(t *testing.T) {
 		held[i] = held[len(held)-1]
 		held = held[:len(held)-1]
 		delete(out, page)
-		p.give(page)
+		p.put(page)
 	}
 	for step := range 20_000 {
 		if want := 600 * (1 + step/5000%2); len(held) == 0 || r.IntN(1200) > len(held)*600/want {
-			page := p.take()
+			page := p.get()
 			if out[page] {
 				t.Fatal("a page was lent twice")
 			}
@@ -58,7 +58,7 @@ func TestPoolLendsEachPageOnce(t *testing.T) {
 			give(r.IntN(len(held)))
 		}
 		if step%500 == 0 {
-			p.tidy()
+			p.reclaim()
 			if lent, _, _ := p.census(t); lent != len(held) {
 				t.Fatalf("%d pages are lent, %d are held", lent, len(held))
 			}
@@ -74,22 +74,22 @@ func TestPoolLendsEachPageOnce(t *testing.T) {
 
 // Few pages that are left of a block must not hold the memory of all.
 func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
-	p := pagePool{at: map[uintptr]*block{}}
+	p := pagePool{byAddr: map[uintptr]*block{}}
 	take := func(n int) (held []unsafe.Pointer) {
 		for range n {
-			held = append(held, p.take())
+			held = append(held, p.get())
 		}
 		return held
 	}
 	first, second := take(blockPages), take(blockPages)
 	for i := 1; i < blockPages; i++ {
-		p.give(first[i])
+		p.put(first[i])
 		if i > 1 {
-			p.give(second[i])
+			p.put(second[i])
 		}
 	}
-	p.tidy()
-	if _, sparse, _ := p.census(t); sparse != 1 || !p.at[uintptr(first[0])/blockBytes].sparse {
+	p.reclaim()
+	if _, sparse, _ := p.census(t); sparse != 1 || !p.byAddr[uintptr(first[0])/blockBytes].sparse {
 		t.Fatalf("%d blocks are sparse, want the one of which less is lent, and not the one to take from", sparse)
 	}
 	take(2*blockPages - 3)
@@ -100,19 +100,19 @@ func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 
 // An empty block that has kept its memory is taken before one that has none.
 func TestPoolTakesKeptMemoryFirst(t *testing.T) {
-	p := pagePool{at: map[uintptr]*block{}}
+	p := pagePool{byAddr: map[uintptr]*block{}}
 	var held []unsafe.Pointer
 	for range blockPages * (maxIdleBlocks + 2) {
-		held = append(held, p.take())
+		held = append(held, p.get())
 	}
 	for _, page := range held { // the first blocks keep theirs, the last ones do not
-		p.give(page)
+		p.put(page)
 	}
 	if _, _, idle := p.census(t); idle != maxIdleBlocks {
 		t.Fatalf("%d blocks keep their memory, want %d", idle, maxIdleBlocks)
 	}
 	for range blockPages * maxIdleBlocks {
-		p.take()
+		p.get()
 	}
 	if _, _, idle := p.census(t); idle != 0 {
 		t.Fatalf("%d blocks with memory were left aside for such without", idle)
@@ -120,8 +120,8 @@ func TestPoolTakesKeptMemoryFirst(t *testing.T) {
 }
 
 func TestPartsLendsEachOnce(t *testing.T) {
-	pages := pagePool{at: map[uintptr]*block{}}
-	p := partPool{pages: &pages, at: map[uintptr]*parted{}}
+	pages := pagePool{byAddr: map[uintptr]*block{}}
+	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	type part struct {
 		at   unsafe.Pointer
@@ -130,14 +130,14 @@ func TestPartsLendsEachOnce(t *testing.T) {
 	var held []part
 	out := map[uintptr]bool{} // by address / leastPart
 	each := func(q part, f func(at uintptr)) {
-		for i := range uintptr(sizeBytes(q.size) / leastPart) {
-			f(uintptr(q.at)/leastPart + i)
+		for i := range uintptr(sizeBytes(q.size) / minSubpageBytes) {
+			f(uintptr(q.at)/minSubpageBytes + i)
 		}
 	}
 	for step := range 40_000 {
 		if want := 500 * (1 + step/5000%2); step < 39_000 && (len(held) == 0 || r.IntN(2*want) > len(held)) {
 			q := part{size: uint8(r.IntN(fullSize + 1))}
-			q.at = p.take(q.size)
+			q.at = p.get(q.size)
 			each(q, func(at uintptr) {
 				if out[at] {
 					t.Fatal("memory was lent twice")
@@ -151,17 +151,17 @@ func TestPartsLendsEachOnce(t *testing.T) {
 			held[i] = held[len(held)-1]
 			held = held[:len(held)-1]
 			each(q, func(at uintptr) { delete(out, at) })
-			p.give(q.at, q.size)
+			p.put(q.at, q.size)
 		}
 	}
 	for _, q := range held {
-		p.give(q.at, q.size)
+		p.put(q.at, q.size)
 	}
-	if lent, _, _ := pages.census(t); lent != 0 || len(p.at) != 0 {
-		t.Fatalf("at the end %d pages are lent, %d in parts", lent, len(p.at))
+	if lent, _, _ := pages.census(t); lent != 0 || len(p.byAddr) != 0 {
+		t.Fatalf("at the end %d pages are lent, %d in parts", lent, len(p.byAddr))
 	}
 	for size := range p.sizes {
-		if p.sizes[size].some != 0 {
+		if p.sizes[size].nonEmpty != 0 {
 			t.Errorf("size %d has pages in its lists", size)
 		}
 	}
@@ -169,21 +169,21 @@ func TestPartsLendsEachOnce(t *testing.T) {
 
 // Parts are taken from the pages of which most is lent, so that the others get empty.
 func TestPartsEmptyPages(t *testing.T) {
-	pages := pagePool{at: map[uintptr]*block{}}
-	p := partPool{pages: &pages, at: map[uintptr]*parted{}}
-	const size, each = 2, pageBytes / leastPart / 4
+	pages := pagePool{byAddr: map[uintptr]*block{}}
+	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
+	const size, each = 2, pageBytes / minSubpageBytes / 4
 	var held []unsafe.Pointer
 	for range 2 * each {
-		held = append(held, p.take(size))
+		held = append(held, p.get(size))
 	}
 	for i := range each - 1 { // one is left of the first page, all but one of the second
-		p.give(held[i], size)
+		p.put(held[i], size)
 	}
-	p.give(held[each], size)
-	if again := p.take(size); again != held[each] {
+	p.put(held[each], size)
+	if again := p.get(size); again != held[each] {
 		t.Error("a part was taken from the page of which less is lent")
 	}
-	if p.give(held[each-1], size); len(p.at) != 1 {
-		t.Errorf("%d pages are in parts, want 1", len(p.at))
+	if p.put(held[each-1], size); len(p.byAddr) != 1 {
+		t.Errorf("%d pages are in parts, want 1", len(p.byAddr))
 	}
 }

@@ -30,16 +30,16 @@ func (t *Table) PrefetchPage(a *Arena, h uint64) {
 func (t *Table) PrefetchRecord(a *Arena, h uint64) {
 	if r := t.likelyBlock(a, h); r != 0 && a.base[r>>pageShift] != nil {
 		p := a.ptr(r)
-		prefetchLines(p, unsafe.Add(p, shortRecord-1))
+		prefetchLines(p, unsafe.Add(p, prefetchRecordBytes-1))
 	}
 }
 
 // shortRecord is how many bytes of a record are prefetched.
-const shortRecord = 96
+const prefetchRecordBytes = 96
 
 // likelyBlock returns the block of the likely record, or else the one behind the newest; 0: there is neither.
 func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
-	switch r := t.likely(h); {
+	switch r := t.likelyRecord(h); {
 	case r == 0:
 		return a.next
 	case r&largeBit == 0:
@@ -49,7 +49,7 @@ func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
 }
 
 // PrefetchArena lets the processor fetch what each lookup and allocation reads of an arena.
-func (a *Arena) PrefetchMetadata() { PrefetchFields(&a.sums, &a.partial[len(a.partial)/4]) }
+func (a *Arena) PrefetchMetadata() { PrefetchFields(&a.arenaCounters, &a.partial[len(a.partial)/4]) }
 
 // Prefetch lets the processor fetch a record, unless it is a large one.
 func (a *Arena) Prefetch(r Ref) {
@@ -81,7 +81,7 @@ func PrefetchSlice[T any](s []T) {
 }
 
 // likely returns the first record in the home group of hash h that may have it, or 0.
-func (t *Table) likely(h uint64) Ref {
+func (t *Table) likelyRecord(h uint64) Ref {
 	s := t.segment(h)
 	if s.used == 0 {
 		return 0
@@ -100,7 +100,7 @@ func (t *Table) likely(h uint64) Ref {
 
 // fetch lets the processor fetch the records of group g, if there is one: walk waits for
 // memory once a group rather than once a record.
-func (s *segment) fetch(a *Arena, g int) {
+func (s *segment) prefetchRecords(a *Arena, g int) {
 	if g == s.groups() {
 		return
 	}

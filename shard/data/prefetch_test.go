@@ -31,7 +31,7 @@ func TestLikelyRecord(t *testing.T) {
 			t.Fatalf("%s: no group", key)
 		}
 		table.PrefetchRecord(a, h)
-		if table.likely(h) == r {
+		if table.likelyRecord(h) == r {
 			hits++
 		}
 	}

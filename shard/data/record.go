@@ -125,7 +125,7 @@ func (a *Arena) Val(r Ref) []byte {
 
 // Room returns the record's value with the capacity of its block, to be changed and given
 // to Store.
-func (a *Arena) Room(r Ref) []byte {
+func (a *Arena) ValWithCap(r Ref) []byte {
 	val := a.Val(r)
 	if r&largeBit != 0 {
 		return val
@@ -137,24 +137,24 @@ func (a *Arena) Room(r Ref) []byte {
 // A record may leave a part of its block empty, or so many bytes, before Store gives it a
 // smaller one: so what grows and shrinks in turns, as a queue does, stays where it is.
 const (
-	slackPart  = 4
-	slackBytes = 128
+	slackDivisor = 4
+	slackBytes   = 128
 )
 
 // Store makes b the record's value: what Room returned, changed in place, or other memory,
 // which is copied. It returns where the record, which may move, and its value are then.
 func (a *Arena) Store(r Ref, b []byte) (to Ref, val []byte) {
-	room := a.Room(r)
-	there := unsafe.SliceData(b) == unsafe.SliceData(room)
-	if there && r&largeBit == 0 {
+	buf := a.ValWithCap(r)
+	inPlace := unsafe.SliceData(b) == unsafe.SliceData(buf)
+	if inPlace && r&largeBit == 0 {
 		*(*uint16)(unsafe.Add(a.ptr(r), 6)) = uint16(len(b))
-		if cap(room)-len(b) <= max(cap(room)/slackPart, slackBytes) {
+		if cap(buf)-len(b) <= max(cap(buf)/slackDivisor, slackBytes) {
 			return r, b
 		}
 	}
 	to = a.Resize(r, len(b))
 	val = a.Val(to)
-	if !there {
+	if !inPlace {
 		copy(val, b)
 	}
 	return to, val
@@ -197,8 +197,8 @@ func (a *Arena) SetExpiry(r Ref, expiry int64) Ref {
 		a.largeAt(r).expiry = expiry
 		return r
 	}
-	if had := a.Expiry(r); had == 0 || expiry == 0 {
-		if had == expiry {
+	if old := a.Expiry(r); old == 0 || expiry == 0 {
+		if old == expiry {
 			return r
 		}
 		return a.Move(r, len(a.Val(r)), expiry)

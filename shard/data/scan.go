@@ -19,7 +19,7 @@ const scanEnd = 1 << ScanBits
 // returns the position to go on from, and whether the table has ended.
 // f must not change the table.
 func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
-	for met := 0; met < want; {
+	for visited := 0; visited < want; {
 		if pos >= scanEnd || t.count == 0 {
 			return 0, true
 		}
@@ -34,7 +34,7 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 				}
 			}
 			f(r)
-			met++
+			visited++
 		})
 		pos = end
 	}
@@ -44,7 +44,7 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 // ScanPage is Scan that ends after want records, where Scan may meet a few
 // times as many. It meets more only if they have the position of the last.
 func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
-	var room [64]placed
+	var buf [64]scanEntry
 	for want > 0 {
 		if pos >= scanEnd || t.count == 0 {
 			return 0, true
@@ -57,32 +57,32 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 			continue
 		}
 		end = min(end, pos+2*s.span(want)) // twice, so that one walk mostly finds enough
-		met := s.between(a, hash, pos, end, room[:0])
-		if len(met) > want {
-			slices.SortFunc(met, func(x, y placed) int { return cmp.Compare(x.pos, y.pos) })
+		visited := s.between(a, hash, pos, end, buf[:0])
+		if len(visited) > want {
+			slices.SortFunc(visited, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
 		}
-		for i, m := range met {
-			if i >= want && m.pos != met[i-1].pos {
+		for i, m := range visited {
+			if i >= want && m.pos != visited[i-1].pos {
 				return m.pos, false
 			}
 			f(m.ref)
 		}
-		pos, want = end, want-len(met)
+		pos, want = end, want-len(visited)
 	}
 	return pos, pos >= scanEnd
 }
 
 // placed is a record with its position in a scan.
-type placed struct {
+type scanEntry struct {
 	pos uint64
 	ref Ref
 }
 
 // between appends the records whose positions lie from pos on and before end.
-func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []placed) []placed {
+func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []scanEntry) []scanEntry {
 	s.walk(a, func(r Ref) {
 		if p := hash(a.Key(r)) >> (64 - ScanBits); p >= pos && p < end {
-			to = append(to, placed{p, r})
+			to = append(to, scanEntry{p, r})
 		}
 	})
 	return to

@@ -41,7 +41,7 @@ const (
 func (s *segment) groups() int { return 1 << s.log2 }
 
 // limit is how many records fill 1<<log2 groups: 7/8 of the places.
-func limit(log2 uint8) int { return groupSize << log2 * 7 / 8 }
+func maxLoad(log2 uint8) int { return groupSize << log2 * 7 / 8 }
 
 func tagOf(h uint64) byte { return ctrlUsed | byte(h>>tagShift) }
 
@@ -71,19 +71,19 @@ func matches(word uint64, b byte) uint64 {
 }
 
 // place is where a record stands.
-type place struct {
+type tableSlot struct {
 	l line
 	i int // -1: nowhere
 }
 
-var nowhere = place{i: -1}
+var noSlot = tableSlot{i: -1}
 
-func (p place) ref() *Ref { return p.l.ref(p.i) }
+func (p tableSlot) ref() *Ref { return p.l.ref(p.i) }
 
 // find returns the place of the record with this key.
-func (s *segment) find(a *Arena, h uint64, key []byte) place {
+func (s *segment) find(a *Arena, h uint64, key []byte) tableSlot {
 	if s.used == 0 {
-		return nowhere
+		return noSlot
 	}
 	tag, mask := tagOf(h), s.groups()-1
 	for n, g := 0, int(h)&mask; n <= mask; n, g = n+1, (g+1)&mask {
@@ -91,39 +91,39 @@ func (s *segment) find(a *Arena, h uint64, key []byte) place {
 		head, tail := l.words()
 		for m := matches(head, tag); m != 0; m &= m - 1 {
 			if i := bits.TrailingZeros64(m) / 8; string(a.Key(*l.ref(i))) == string(key) && *l.ctrl(i) == tag {
-				return place{l, i}
+				return tableSlot{l, i}
 			}
 		}
 		for m := matches(tail&tailMask, tag) & tailMask; m != 0; m &= m - 1 {
 			if i := 8 + bits.TrailingZeros64(m)/8; *l.ctrl(i) == tag && string(a.Key(*l.ref(i))) == string(key) {
-				return place{l, i}
+				return tableSlot{l, i}
 			}
 		}
 		if tail>>32 == 0 {
 			break
 		}
 	}
-	return nowhere
+	return noSlot
 }
 
 // findRef returns the place of r, whose key hashes to h.
-func (s *segment) findRef(h uint64, r Ref) place {
+func (s *segment) findRef(h uint64, r Ref) tableSlot {
 	if s.used == 0 {
-		return nowhere
+		return noSlot
 	}
 	mask := s.groups() - 1
 	for n, g := 0, int(h)&mask; n <= mask; n, g = n+1, (g+1)&mask {
 		l := s.line(g)
 		for i := range groupSize {
 			if *l.ref(i) == r && *l.ctrl(i) != 0 {
-				return place{l, i}
+				return tableSlot{l, i}
 			}
 		}
 		if *l.overflow() == 0 {
 			break
 		}
 	}
-	return nowhere
+	return noSlot
 }
 
 // put adds r; the caller has made room.
@@ -144,7 +144,7 @@ func (s *segment) put(h uint64, r Ref) {
 }
 
 // remove empties the place of a record that hashes to h.
-func (s *segment) remove(h uint64, p place) {
+func (s *segment) remove(h uint64, p tableSlot) {
 	*p.l.ctrl(p.i) = 0
 	s.used--
 	mask := s.groups() - 1
@@ -194,9 +194,9 @@ func (s *segment) walk(a *Arena, f func(Ref)) {
 	if s.used == 0 {
 		return
 	}
-	s.fetch(a, 0)
+	s.prefetchRecords(a, 0)
 	for g := range s.groups() {
-		s.fetch(a, g+1)
+		s.prefetchRecords(a, g+1)
 		l := s.line(g)
 		for i := range groupSize {
 			if *l.ctrl(i) != 0 {

@@ -15,19 +15,19 @@ type Hasher func(key []byte) uint64
 // A table charges its memory to the arena that its methods are given. A table that is not empty must therefore be
 // discarded with Clear.
 type Table struct {
-	seg   segment    // the only one, while dir is nil
-	dir   *directory // else one segment for each prefix of the hash
+	seg   segment     // the only one, while dir is nil
+	dir   *segmentDir // else one segment for each prefix of the hash
 	count int
 }
 
-type directory struct {
+type segmentDir struct {
 	depth uint8 // len(segs) == 1<<depth
 	segs  []*segment
 }
 
 // Sizes on Go's heap, in bytes.
 const (
-	directoryBytes      = int64(unsafe.Sizeof(directory{}))
+	directoryBytes      = int64(unsafe.Sizeof(segmentDir{}))
 	directoryEntryBytes = int64(unsafe.Sizeof(&segment{}))
 	segmentHeaderBytes  = int64(unsafe.Sizeof(segment{}))
 )
@@ -60,15 +60,15 @@ func (t *Table) Find(a *Arena, h uint64, key []byte) Ref {
 // Insert adds r, whose key hashes to h and is not in the table.
 func (t *Table) Insert(a *Arena, hash Hasher, h uint64, r Ref) {
 	s := t.segment(h)
-	for s.mem == nil || int(s.used) >= limit(s.log2) {
-		t.makeRoom(a, hash, h, s)
+	for s.mem == nil || int(s.used) >= maxLoad(s.log2) {
+		t.grow(a, hash, h, s)
 		s = t.segment(h)
 	}
 	s.put(h, r)
 	t.count++
 }
 
-func (t *Table) makeRoom(a *Arena, hash Hasher, h uint64, s *segment) {
+func (t *Table) grow(a *Arena, hash Hasher, h uint64, s *segment) {
 	switch {
 	case s.mem == nil:
 		s.allocate(a, 0)
@@ -85,7 +85,7 @@ func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 		only := t.seg
 		t.seg = segment{}
 		s = &only
-		t.dir = &directory{segs: []*segment{s}}
+		t.dir = &segmentDir{segs: []*segment{s}}
 		a.heap += directoryBytes + directoryEntryBytes + segmentHeaderBytes
 	}
 	if s.depth == t.dir.depth {
@@ -116,7 +116,7 @@ func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 // maxDepth bounds the directory: 2^24 segments hold over 10^10 records.
 const maxDepth = 24
 
-func (d *directory) double() {
+func (d *segmentDir) double() {
 	if d.depth == maxDepth {
 		panic("data: hash table directory is full")
 	}
@@ -129,7 +129,7 @@ func (d *directory) double() {
 }
 
 // span returns the directory entries of the segment of hash h with that depth.
-func (d *directory) span(h uint64, depth uint8) (first, n int) {
+func (d *segmentDir) span(h uint64, depth uint8) (first, n int) {
 	n = 1 << (d.depth - depth)
 	return int(h>>(64-d.depth)) &^ (n - 1), n
 }
@@ -153,7 +153,7 @@ func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 		t.Clear(a)
 		return
 	}
-	if s.log2 > 0 && int(s.used) < limit(s.log2)/7 {
+	if s.log2 > 0 && int(s.used) < maxLoad(s.log2)/7 {
 		s.resize(a, hash, s.log2-1)
 		t.merge(a, hash, h, s)
 	}
@@ -173,7 +173,7 @@ func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 		return
 	}
 	joined := &segment{depth: s.depth - 1}
-	for int(s.used)+int(buddy.used) >= limit(joined.log2) {
+	for int(s.used)+int(buddy.used) >= maxLoad(joined.log2) {
 		joined.log2++
 	}
 	joined.allocate(a, joined.log2)
@@ -229,7 +229,7 @@ func (t *Table) Random(next func() uint64) Ref {
 
 // Some appends up to n records that stand side by side, from a random place on. There may be fewer, as none beyond a
 // segment are looked at. next returns random numbers.
-func (t *Table) Some(list []Ref, n int, next func() uint64) []Ref {
+func (t *Table) Sample(list []Ref, n int, next func() uint64) []Ref {
 	s := t.segment(next())
 	if s.used == 0 {
 		return list

@@ -89,9 +89,9 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 	var extra []Ref
 	pos, done, calls := uint64(0), false, 0
 	for !done {
-		met := 0
+		visited := 0
 		pos, done = scan(&table, a, testHash, pos, 10, func(r Ref) {
-			met++
+			visited++
 			if key := string(a.Key(r)); key[0] == 's' {
 				if stable[key] {
 					t.Fatalf("%s met twice", key)
@@ -99,8 +99,8 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 				stable[key] = true
 			}
 		})
-		if met > most {
-			t.Fatalf("a call for 10 met %d", met)
+		if visited > most {
+			t.Fatalf("a call for 10 met %d", visited)
 		}
 		calls++
 		for range 200 {
@@ -114,8 +114,8 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 			}
 		}
 	}
-	for key, met := range stable {
-		if !met {
+	for key, visited := range stable {
+		if !visited {
 			t.Fatalf("%s never met in %d calls", key, calls)
 		}
 	}
@@ -140,12 +140,12 @@ func TestTableShrinksToNothing(t *testing.T) {
 	if small := table.MemBytes(); small > full/10 {
 		t.Errorf("100 of 20000 records left: %d bytes of %d", small, full)
 	}
-	met := map[Ref]int{}
+	visited := map[Ref]int{}
 	for range 20000 {
-		met[table.Random(rand.Uint64)]++
+		visited[table.Random(rand.Uint64)]++
 	}
-	if len(met) != 100 {
-		t.Errorf("Random met %d of 100 records", len(met))
+	if len(visited) != 100 {
+		t.Errorf("Random met %d of 100 records", len(visited))
 	}
 	for _, r := range refs[19900:] {
 		table.Remove(a, testHash, testHash(a.Key(r)), r)
@@ -215,7 +215,7 @@ func TestArenaKeeps(t *testing.T) {
 	for _, keeps := range []bool{false, true} {
 		a := NewArena()
 		defer a.Close()
-		a.Keeps = keeps
+		a.RetainPages = keeps
 		var refs []Ref
 		for range 3 * pageBytes / 64 {
 			refs = append(refs, a.Alloc(0, []byte("key"), 64, 0))
@@ -242,14 +242,14 @@ func TestArenaTrim(t *testing.T) {
 	r := a.Alloc(0, []byte("grows"), 8, 0)
 	for n := 8; n < 4000; n += 8 {
 		r = a.Resize(r, n)
-		if most := sizeBytes(leastSize[0]) + 2*8<<10; a.Resident() > most {
+		if most := sizeBytes(minPageSize[0]) + 2*8<<10; a.Resident() > most {
 			t.Fatalf("%d bytes are resident with a value of %d", a.Resident(), n)
 		}
 	}
-	if a.Trim(); a.Resident() != leastPart+maxBlock {
+	if a.Trim(); a.Resident() != minSubpageBytes+maxBlock {
 		t.Errorf("%d bytes are resident after Trim", a.Resident())
 	}
-	if a.Free(r); a.Resident() != leastPart+maxBlock {
+	if a.Free(r); a.Resident() != minSubpageBytes+maxBlock {
 		t.Errorf("%d bytes are resident with an empty page kept", a.Resident())
 	}
 }
@@ -265,9 +265,9 @@ func TestArenaFollowsWhatItHolds(t *testing.T) {
 			a.Alloc(0, []byte("key"), rnd.IntN(4000), 0)
 		}
 		least := int64(0)
-		for class, units := range a.ofClass {
+		for class, units := range a.classPageUnits {
 			if units > 0 {
-				least += sizeBytes(leastSize[class])
+				least += sizeBytes(minPageSize[class])
 			}
 		}
 		if most := a.Used()*3/2 + least; a.Resident() > most {

@@ -88,8 +88,8 @@ func (d *OS) Append(name string) (File, error) {
 	return openFile(d.path(name), os.O_APPEND)
 }
 
-func openFile(path string, how int) (File, error) {
-	f, err := os.OpenFile(path, how|os.O_WRONLY, 0o600)
+func openFile(path string, flags int) (File, error) {
+	f, err := os.OpenFile(path, flags|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -12,13 +12,13 @@ import (
 // Memory is an FS in memory, for nodes without a directory, tests and simulations.
 // Its methods may be called from any goroutine.
 type Memory struct {
-	mu    sync.Mutex
-	now   map[string]*memFile
-	kept  map[string]*memFile // the directory as of the last SyncDir
-	steps []func(map[string]*memFile)
-	syncs int
+	mu          sync.Mutex
+	files       map[string]*memFile
+	syncedFiles map[string]*memFile // the directory as of the last SyncDir
+	unsyncedOps []func(map[string]*memFile)
+	syncs       int
 
-	failing sync.Mutex // guards Fail, see SetFail
+	failMu sync.Mutex // guards Fail, see SetFail
 
 	// Fail, if set before use, is asked before each change and sync ("write",
 	// "sync", "create", …); its error is the answer, and a write that fails has
@@ -34,7 +34,7 @@ type memFile struct {
 
 // NewMemory returns an empty one.
 func NewMemory() *Memory {
-	return &Memory{now: map[string]*memFile{}, kept: map[string]*memFile{}}
+	return &Memory{files: map[string]*memFile{}, syncedFiles: map[string]*memFile{}}
 }
 
 // Syncs returns how many times a file was synced.
@@ -44,10 +44,10 @@ func (m *Memory) Syncs() int {
 	return m.syncs
 }
 
-func (m *Memory) fails(op, name string) error {
-	m.failing.Lock()
+func (m *Memory) injectedError(op, name string) error {
+	m.failMu.Lock()
 	fail := m.Fail
-	m.failing.Unlock()
+	m.failMu.Unlock()
 	if fail == nil {
 		return nil
 	}
@@ -56,18 +56,18 @@ func (m *Memory) fails(op, name string) error {
 
 // SetFail sets Fail during use.
 func (m *Memory) SetFail(f func(op, name string) error) {
-	m.failing.Lock()
-	defer m.failing.Unlock()
+	m.failMu.Lock()
+	defer m.failMu.Unlock()
 	m.Fail = f
 }
 
 // change does what op does to the directory, now, and durably with the next sync.
 func (m *Memory) change(op, name string, do func(map[string]*memFile)) error {
-	if err := m.fails(op, name); err != nil {
+	if err := m.injectedError(op, name); err != nil {
 		return err
 	}
-	do(m.now)
-	m.steps = append(m.steps, do)
+	do(m.files)
+	m.unsyncedOps = append(m.unsyncedOps, do)
 	return nil
 }
 
@@ -81,7 +81,7 @@ func (m *Memory) Create(name string) (File, error) {
 }
 
 func (m *Memory) find(op, name string) (*memFile, error) {
-	f := m.now[name]
+	f := m.files[name]
 	if f == nil {
 		return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 	}
@@ -117,7 +117,7 @@ func (m *Memory) Open(name string) (io.ReadCloser, error) {
 func (m *Memory) List() ([]string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.now)), nil
+	return slices.Sorted(maps.Keys(m.files)), nil
 }
 
 // Rename is FS's.
@@ -150,7 +150,7 @@ func (m *Memory) Truncate(name string, size int64) error {
 	defer m.mu.Unlock()
 	f, err := m.find("truncate", name)
 	if err == nil {
-		err = m.fails("truncate", name)
+		err = m.injectedError("truncate", name)
 	}
 	if err == nil {
 		f.data = f.data[:size:size]
@@ -163,30 +163,30 @@ func (m *Memory) Truncate(name string, size int64) error {
 func (m *Memory) SyncDir() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.fails("syncdir", ""); err != nil {
+	if err := m.injectedError("syncdir", ""); err != nil {
 		return err
 	}
-	m.kept, m.steps = maps.Clone(m.now), nil
+	m.syncedFiles, m.unsyncedOps = maps.Clone(m.files), nil
 	return nil
 }
 
 // Write puts bytes in place of a file's, durably: for tests that damage it.
-func (m *Memory) Write(name string, data []byte) {
+func (m *Memory) SetFile(name string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := &memFile{data: slices.Clone(data), synced: len(data)}
-	m.now[name], m.kept[name] = f, f
+	m.files[name], m.syncedFiles[name] = f, f
 }
 
 // Copy returns what is found after the process has ended in any way: all that was written. The old Memory is not
 // changed.
-func (m *Memory) Copy() *Memory {
+func (m *Memory) AfterProcessExit() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	after := NewMemory()
-	for name, f := range m.now {
+	for name, f := range m.files {
 		g := &memFile{slices.Clone(f.data), len(f.data)}
-		after.now[name], after.kept[name] = g, g
+		after.files[name], after.syncedFiles[name] = g, g
 	}
 	return after
 }
@@ -195,34 +195,34 @@ func (m *Memory) Copy() *Memory {
 // and, as the seed has it, some of the rest: the first of the changes of the
 // directory, and of each file's end a part, torn at any byte, in which a whole
 // sector may not have been written. The old Memory is not changed.
-func (m *Memory) Crash(seed uint64) *Memory {
+func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	rnd := random(seed)
-	dir := maps.Clone(m.kept)
-	for _, step := range m.steps[:rnd.below(len(m.steps)+1)] {
+	dir := maps.Clone(m.syncedFiles)
+	for _, step := range m.unsyncedOps[:rnd.intn(len(m.unsyncedOps)+1)] {
 		step(dir)
 	}
 	after := NewMemory()
 	for _, name := range slices.Sorted(maps.Keys(dir)) {
 		f := dir[name]
-		end := f.synced + rnd.below(len(f.data)-f.synced+1)
+		end := f.synced + rnd.intn(len(f.data)-f.synced+1)
 		data := slices.Clone(f.data[:end])
-		if rnd.below(2) == 0 {
-			hole(data, f.synced, &rnd)
+		if rnd.intn(2) == 0 {
+			zeroSector(data, f.synced, &rnd)
 		}
 		g := &memFile{data, len(data)}
-		after.now[name], after.kept[name] = g, g
+		after.files[name], after.syncedFiles[name] = g, g
 	}
 	return after
 }
 
 // hole zeroes one sector of data's part from synced on.
-func hole(data []byte, synced int, rnd *random) {
+func zeroSector(data []byte, synced int, rnd *random) {
 	const sector = 512
 	first := (synced + sector - 1) / sector
 	if n := (len(data)+sector-1)/sector - first; n > 0 {
-		from := (first + rnd.below(n)) * sector
+		from := (first + rnd.intn(n)) * sector
 		clear(data[from:min(from+sector, len(data))])
 	}
 }
@@ -230,7 +230,7 @@ func hole(data []byte, synced int, rnd *random) {
 // random is SplitMix64.
 type random uint64
 
-func (r *random) below(n int) int {
+func (r *random) intn(n int) int {
 	*r += 0x9e3779b97f4a7c15
 	z := uint64(*r)
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
@@ -247,7 +247,7 @@ type memHandle struct {
 func (h *memHandle) Write(p []byte) (int, error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	n, err := len(p), h.m.fails("write", h.name)
+	n, err := len(p), h.m.injectedError("write", h.name)
 	if err != nil {
 		n /= 2
 	}
@@ -257,7 +257,7 @@ func (h *memHandle) Write(p []byte) (int, error) {
 
 func (h *memHandle) Sync() error {
 	// Fail may wait here, and others must go on.
-	if err := h.m.fails("sync", h.name); err != nil {
+	if err := h.m.injectedError("sync", h.name); err != nil {
 		return err
 	}
 	h.m.mu.Lock()
@@ -270,4 +270,4 @@ func (h *memHandle) Sync() error {
 func (h *memHandle) Close() error { return nil }
 
 // Reserve is File's.
-func (h *memHandle) Reserve(int64) error { return h.m.fails("reserve", h.name) }
+func (h *memHandle) Reserve(int64) error { return h.m.injectedError("reserve", h.name) }

@@ -13,7 +13,7 @@ type assignment struct {
 	sealing bool   // the lock on all keys is held or waited for
 	sealers Sealer // who wants it so
 	// expelling: the engine is refusing the commands that wait.
-	expelling bool
+	rejectingWaiters bool
 }
 
 // sealOwner is the owner of a seal's lock, with an age before that of any saga.
@@ -34,17 +34,17 @@ func (e *Engine) Epoch() uint64 { return e.epoch }
 // versions of older epochs, also those of a process that has ended. So no WATCH of an
 // older epoch passes now.
 func (e *Engine) Open(epoch uint64) {
-	const room, most = 40, 1 << 22 // versions are positive integers for clients' sake
+	const epochShift, maxEpoch = 40, 1 << 22 // versions are positive integers for clients' sake
 	e.closed, e.epoch = false, epoch
 	if e.changes != nil {
-		e.changes.Open(epoch, e.arrived.from, e.arrived.move)
+		e.changes.Open(epoch, e.origin.from, e.origin.move)
 	}
-	e.versions = max(e.versions, min(epoch, most)<<room)
+	e.versions = max(e.versions, min(epoch, maxEpoch)<<epochShift)
 }
 
 // Seal begins to hold back commands and sagas, and wounds the sagas under way, so that
 // they undo themselves. See Sealed.
-func (e *Engine) Seal() { ForMove.Seal(e) }
+func (e *Engine) Seal() { SealForMove.Seal(e) }
 
 // Sealer is who seals a shard. A move and an exchange of roles may meet, and neither knows of the other. So the shard stays sealed until
 // both have let go of it.
@@ -52,8 +52,8 @@ type Sealer uint8
 
 // The sealers.
 const (
-	ForMove Sealer = 1 << iota // as Engine.Seal
-	ForNode                    // its node hands it over, or ends
+	SealForMove    Sealer = 1 << iota // as Engine.Seal
+	SealForHandoff                    // its node hands it over, or ends
 )
 
 // Seal is Engine.Seal for this sealer.
@@ -71,14 +71,14 @@ func (s Sealer) Seal(e *Engine) {
 func (e *Engine) Sealed() bool { return e.sealHeld() }
 
 // Unseal lets the commands and sagas go on that a seal has held back.
-func (e *Engine) Unseal() { ForMove.Unseal(e) }
+func (e *Engine) Unseal() { SealForMove.Unseal(e) }
 
 // Unseal is Engine.Unseal for this sealer.
 func (s Sealer) Unseal(e *Engine) {
 	if e.sealers &^= s; e.sealing && e.sealers == 0 {
 		e.sealing = false
 		e.locks.Release(sealOwner)
-		e.pump()
+		e.runUnblocked()
 	}
 }
 
@@ -94,24 +94,24 @@ func (e *Engine) Close() {
 	e.breakFeed()
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
-	e.copies.dismiss() // another node has the shard, and does not know who has read its keys
+	e.tracking.invalidateAll() // another node has the shard, and does not know who has read its keys
 	e.sealers.Unseal(e)
-	e.pump()
+	e.runUnblocked()
 }
 
 // Expel refuses the commands that wait at locks. It is called when the node may not serve
 // any more, as the holders of the locks may never be heard of again.
-func (e *Engine) Expel() {
-	e.expelling = true
-	for _, refuse := range e.locks.Expel() {
+func (e *Engine) RejectWaiters() {
+	e.rejectingWaiters = true
+	for _, refuse := range e.locks.RemoveCommands() {
 		refuse()
 	}
-	e.expelling = false
-	e.pump()
+	e.rejectingWaiters = false
+	e.runUnblocked()
 }
 
 func (e *Engine) woundForSeal() {
-	for _, key := range e.locks.Waits(sealOwner) {
+	for _, key := range e.locks.WaitingFor(sealOwner) {
 		e.woundHolders(key, sealOwner)
 	}
 }

@@ -69,8 +69,8 @@ func TestSeal(t *testing.T) {
 	waits := p.ask(1, "GET b")
 	p.abort(7)
 	p.do(p.run(7, 2, "SET a 2"), "7 waits")
-	if !p.Engine.Sealed() || p.Engine.Sagas() != 1 || *waits != "" {
-		t.Errorf("sealed %v with %d sagas; GET answered %q", p.Engine.Sealed(), p.Engine.Sagas(), *waits)
+	if !p.Engine.Sealed() || p.Engine.SagaCount() != 1 || *waits != "" {
+		t.Errorf("sealed %v with %d sagas; GET answered %q", p.Engine.Sealed(), p.Engine.SagaCount(), *waits)
 	}
 	p.Engine.Unseal()
 	p.expect("7 ran +OK")
@@ -125,7 +125,7 @@ func TestExpel(t *testing.T) {
 	p := newPart(t)
 	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
 	waits := p.ask(1, "GET a")
-	p.Engine.Expel()
+	p.Engine.RejectWaiters()
 	if *waits != "refused" {
 		t.Errorf("it answered %q", *waits)
 	}
@@ -136,7 +136,7 @@ func TestExpel(t *testing.T) {
 
 // A move that is given up does not unseal a shard that is being handed over, nor the other way round.
 func TestTwoSealers(t *testing.T) {
-	for _, order := range [][2]engine.Sealer{{engine.ForMove, engine.ForNode}, {engine.ForNode, engine.ForMove}} {
+	for _, order := range [][2]engine.Sealer{{engine.SealForMove, engine.SealForHandoff}, {engine.SealForHandoff, engine.SealForMove}} {
 		e := newPart(t).Engine
 		order[0].Seal(e)
 		order[1].Seal(e)

@@ -15,16 +15,16 @@ import (
 type branches struct {
 	coordinators Coordinators
 	shard        int
-	live         locks.BySaga[SagaID, branch]
+	live         locks.SagaMap[SagaID, branch]
 	writers      int          // of them, those that do not only read
 	running      *branch      // whose steps run just now
 	request      Request      // scratch, as is
 	writer       reply.Writer // this
-	waste        []byte       // replies that nobody wants
+	discarded    []byte       // replies that nobody wants
 	spare        *branch      // a chain
 	spares       int
-	doubts       int   // branches in doubt
-	ticked       int64 // when Tick was called last, by this node's clock
+	inDoubt      int   // branches in doubt
+	lastTick     int64 // when Tick was called last, by this node's clock
 	*scratch
 }
 
@@ -39,29 +39,29 @@ type scratch struct {
 // branch is what a saga has on this shard: the keys that it has locked here and what it has
 // changed, until it commits or aborts.
 type branch struct {
-	saga    SagaID
-	attempt uint64                  // 0: it was made by a lock handed over, and has no task yet
-	of      directory.IncarnationID // see changelog.Saga
-	waits   *Task                   // that waits for locks, nil: none does
-	since   int64                   // when its first task ran: no key ends for it later
-	offer   *SagaResponse           // of a lock handed to a waiter of another node, until it has a task
-	doubt   bool                    // see beginDoubt
-	reads   bool                    // all of its tasks only read
-	told    int64                   // when the coordinator was last told that it waits, or of the offer
-	next    *branch                 // among the spare ones
-	logged  changelog.Branch
-	journal keyspace.Journal
+	saga          SagaID
+	attempt       uint64                  // 0: it was made by a lock handed over, and has no task yet
+	inheritedFrom directory.IncarnationID // see changelog.Saga
+	waitingTask   *Task                   // that waits for locks, nil: none does
+	startTime     int64                   // when its first task ran: no key ends for it later
+	offer         *SagaResponse           // of a lock handed to a waiter of another node, until it has a task
+	inDoubt       bool                    // see beginDoubt
+	readOnly      bool                    // all of its tasks only read
+	lastNotified  int64                   // when the coordinator was last told that it waits, or of the offer
+	next          *branch                 // among the spare ones
+	logged        changelog.Branch
+	journal       keyspace.Journal
 
-	ready   []keyspace.Key // keys its steps made ready
-	serve   []keyspace.Key // keys that are to be looked at however it ends
-	behind  []keyspace.Key // ready keys whose waiters wait until it ends, see ahead
-	notes   []note
-	expired []keyspace.Key // keys whose time had come
+	ready         []keyspace.Key // keys its steps made ready
+	recheck       []keyspace.Key // keys that are to be looked at however it ends
+	deferredReady []keyspace.Key // ready keys whose waiters wait until it ends, see ahead
+	events        []pendingEvent
+	expired       []keyspace.Key // keys whose time had come
 
 }
 
 // note is a keyspace event that is held back until the saga commits.
-type note struct {
+type pendingEvent struct {
 	db    int
 	class Class
 	event string
@@ -70,62 +70,62 @@ type note struct {
 
 // Join gives the shard its number and the way to coordinators, once, before
 // sagas come.
-func (e *Engine) Join(shard int, c Coordinators) {
+func (e *Engine) SetCoordinators(shard int, c Coordinators) {
 	e.branches.shard, e.branches.coordinators = shard, c
 }
 
 // Sagas returns how many sagas have a part here.
-func (e *Engine) Sagas() int { return e.branches.live.Len() }
+func (e *Engine) SagaCount() int { return e.branches.live.Len() }
 
 // Do carries out a task of a saga.
-func (e *Engine) Do(t *Task) {
+func (e *Engine) HandleTask(t *Task) {
 	b := e.branches.live.Get(t.Saga)
-	if reads := t.Kind == TaskRun && t.Shares; !reads && (b == nil || !b.reads) {
-		e.mark() // before anybody hears of it
+	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
+		e.markCountsDirty() // before anybody hears of it
 	}
 	e.advance(t.Now)
 	switch {
 	case t.Kind == TaskRun:
-		e.begin(b, t)
+		e.startTask(b, t)
 	case b == nil || b.attempt != t.Attempt:
 	case t.Kind == TaskWithdraw:
 		e.withdrawOffer(b)
-	case t.Kind == TaskDoubt:
+	case t.Kind == TaskInDoubt:
 		e.markInDoubt(b)
 	default:
-		e.end(b, t.Kind)
+		e.endBranch(b, t.Kind)
 	}
-	e.pump()
+	e.runUnblocked()
 }
 
 // begin begins a task that runs steps. An attempt that is over gives way to the next.
-func (e *Engine) begin(b *branch, t *Task) {
+func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
 	case !e.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
-		t.finish(Elsewhere)
+		t.finish(WrongNode)
 		return
 	case b != nil && b.attempt == 0:
 		b.attempt, b.offer = t.Attempt, nil
 	case b != nil && b.attempt < t.Attempt:
-		e.end(b, TaskRetry)
+		e.endBranch(b, TaskRetry)
 		b = nil
 	}
 	if b == nil {
 		if !t.First {
-			t.finish(Elsewhere)
+			t.finish(WrongNode)
 			return
 		}
-		b = e.enter(t.Saga, t.Attempt, t.Shares)
+		b = e.newBranch(t.Saga, t.Attempt, t.ReadOnly)
 	}
-	if b.reads && !t.Shares {
-		b.reads = false
+	if b.readOnly && !t.ReadOnly {
+		b.readOnly = false
 		e.branches.writers++
 	}
-	e.lock(b, t)
+	e.lockAndRun(b, t)
 }
 
 // enter makes a branch.
-func (e *Engine) enter(saga SagaID, attempt uint64, reads bool) *branch {
+func (e *Engine) newBranch(saga SagaID, attempt uint64, readOnly bool) *branch {
 	b := e.branches.spare
 	if b != nil {
 		e.branches.spare, b.next = b.next, nil
@@ -133,22 +133,22 @@ func (e *Engine) enter(saga SagaID, attempt uint64, reads bool) *branch {
 	} else {
 		b = &branch{}
 	}
-	b.saga, b.attempt, b.reads = saga, attempt, reads
+	b.saga, b.attempt, b.readOnly = saga, attempt, readOnly
 	e.branches.live.Put(saga, b)
-	if !reads {
+	if !readOnly {
 		e.branches.writers++
 	}
 	return b
 }
 
 // leave removes a branch that ends.
-func (s *branches) leave(b *branch) {
+func (s *branches) remove(b *branch) {
 	s.live.Delete(b.saga)
-	if !b.reads {
+	if !b.readOnly {
 		s.writers--
 	}
-	if b.doubt {
-		s.doubts--
+	if b.inDoubt {
+		s.inDoubt--
 	}
 }
 
@@ -157,51 +157,51 @@ const maxSpare = 256
 
 // lock asks for the locks of a task and runs it once they are there. A lock
 // on all keys contains every other.
-func (e *Engine) lock(b *branch, t *Task) {
-	owner, take := uint64(b.saga), e.locks.Acquire
-	if t.Shares {
-		take = e.locks.Share
+func (e *Engine) lockAndRun(b *branch, t *Task) {
+	owner, acquire := uint64(b.saga), e.locks.Acquire
+	if t.ReadOnly {
+		acquire = e.locks.AcquireShared
 	}
-	if t.wantsAll() {
+	if t.locksAllKeys() {
 		e.locks.Acquire(locks.Key{All: true}, owner)
 	} else {
 		for i := range t.Locks {
-			take(t.Locks[i].Key, owner)
+			acquire(t.Locks[i].Key, owner)
 		}
-		t.eachKey(func(_ *SagaStep, key locks.Key) { take(key, owner) })
+		t.eachKey(func(_ *SagaStep, key locks.Key) { acquire(key, owner) })
 	}
 	for _, l := range t.Locks {
 		if l.Serve {
 			var k keyspace.Key
 			e.KS.Key(&k, int(l.DB), []byte(l.Name))
-			b.serve = append(b.serve, k)
+			b.recheck = append(b.recheck, k)
 		}
 	}
-	switch waits := e.locks.Waits(owner); {
-	case slices.ContainsFunc(waits, e.branches.doubtful(&e.locks)):
-		t.finish(Doubtful)
+	switch waits := e.locks.WaitingFor(owner); {
+	case slices.ContainsFunc(waits, e.branches.lockedInDoubt(&e.locks)):
+		t.finish(InDoubt)
 	case waits != nil:
-		e.hold(b, t)
+		e.parkTask(b, t)
 	default:
 		e.runTask(b, t)
 	}
 }
 
 // hold keeps a task whose locks are not all there.
-func (e *Engine) hold(b *branch, t *Task) {
-	if !t.posted {
+func (e *Engine) parkTask(b *branch, t *Task) {
+	if !t.async {
 		t.Result = Waiting
-		t = t.Post()
+		t = t.CloneForSend()
 	}
-	b.waits = t
-	e.stuck(b)
+	b.waitingTask = t
+	e.reportBlocked(b)
 }
 
 // expires tells whether b, which shares its keys, must have some of them alone, and
 // waits for that: a key whose time has come ends with the first who sees it, but others
 // have read it, and have not ended.
-func (e *Engine) expires(b *branch, t *Task) (waits bool) {
-	if !t.Shares || !e.locks.Crowded() {
+func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
+	if !t.ReadOnly || !e.locks.HasSharedKeys() {
 		return false
 	}
 	t.eachKey(func(s *SagaStep, key locks.Key) {
@@ -210,7 +210,7 @@ func (e *Engine) expires(b *branch, t *Task) (waits bool) {
 		}
 		var k keyspace.Key
 		e.KS.Key(&k, s.DB, []byte(key.Name))
-		if e.KS.Due(&k) && !e.locks.Alone(key, uint64(b.saga)) {
+		if e.KS.IsExpired(&k) && !e.locks.Upgrade(key, uint64(b.saga)) {
 			waits = true
 		}
 	})
@@ -224,7 +224,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
 	expire := func(db int, name []byte) {
 		var k keyspace.Key
-		if e.KS.Key(&k, db, name); e.KS.Due(&k) {
+		if e.KS.Key(&k, db, name); e.KS.IsExpired(&k) {
 			e.KS.Peek(new(k)) // so that k itself is not on the heap
 		}
 	}
@@ -242,7 +242,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 		}
 	}
 	if e.KS.ExpiredTotal() != before {
-		e.record()
+		e.notifyRecorders()
 		e.appendLog()
 	}
 }
@@ -250,21 +250,21 @@ func (e *Engine) expireSharedKeys(t *Task) {
 // runTask runs the steps of a task whose locks are all there. If one panics the task
 // fails, and the panic goes on to the shard's supervisor. It also fails if a step does not meet its expectation.
 func (e *Engine) runTask(b *branch, t *Task) {
-	if b.since == 0 {
-		b.since = e.KS.Now()
+	if b.startTime == 0 {
+		b.startTime = e.KS.Now()
 	} else {
-		defer e.KS.EndBy(b.since)()
+		defer e.KS.FreezeExpiry(b.startTime)()
 	}
-	if e.expires(b, t) {
-		e.Alone++
-		e.hold(b, t)
+	if e.upgradeExpiredLocks(b, t) {
+		e.LockUpgradeWaits++
+		e.parkTask(b, t)
 		return
 	}
-	if b.reads && !t.wantsAll() {
+	if b.readOnly && !t.locksAllKeys() {
 		e.expireSharedKeys(t)
 	}
 	result, ready := Failed, len(e.ready)
-	e.branches.running, b.waits = b, nil
+	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
 		b.ready = append(b.ready, e.ready[ready:]...)
@@ -274,27 +274,27 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	e.beginSaga()
 	defer e.endSaga(b) // first, as the saga may be prepared with this task, and its changes be in the log then
 	if e.feed != nil {
-		e.feed.Begin()
-		defer e.feed.Ran(b.inFeed(), b.reads)
+		e.feed.BeginSagaTask()
+		defer e.feed.EndSagaTask(b.feedID(), b.readOnly)
 	}
 	w := &e.branches.writer
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Budget: t.Budget}
-	if t.Mute {
-		w.Buf = e.branches.waste[:0]
+	if t.DiscardReplies {
+		w.Buf = e.branches.discarded[:0]
 	} else if !w.Limited() {
-		w.Limit(e.cfg.ReplyLimit(t.Allowance))
+		w.Limit(e.cfg.ReplyLimit(t.Limits))
 	}
 	for i := range t.Steps {
-		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > FewSteps {
+		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > SmallTaskSteps {
 			e.prefetch(t.Steps[i:])
 		}
-		if t.Mute { // nobody reads the replies, so they need not add up
+		if t.DiscardReplies { // nobody reads the replies, so they need not add up
 			w.Buf = w.Buf[:0]
-			w.Limit(e.cfg.ReplyLimit(t.Allowance))
+			w.Limit(e.cfg.ReplyLimit(t.Limits))
 		}
 		step, from := &t.Steps[i], len(w.Buf)
-		e.ctx.left = false
-		if e.sagaStep(b, step, w, t); e.ctx.left || w.Exceeded() {
+		e.ctx.abandoned = false
+		if e.runSagaStep(b, step, w, t); e.ctx.abandoned || w.Exceeded() {
 			w.Exceed() // so that the round's remaining tasks stop at their first step
 			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
 			return
@@ -303,24 +303,24 @@ func (e *Engine) runTask(b *branch, t *Task) {
 			w.Buf = nil
 			return
 		}
-		if !t.Mute {
+		if !t.DiscardReplies {
 			t.Ends = append(t.Ends, len(w.Buf))
 		}
 	}
-	if !t.Mute {
+	if !t.DiscardReplies {
 		t.Out, t.Errs, t.Budget = w.Buf, w.Errs, w.Budget
-	} else if cap(w.Buf) <= maxWaste {
-		e.branches.waste = w.Buf
+	} else if cap(w.Buf) <= maxDiscardBuffer {
+		e.branches.discarded = w.Buf
 	}
 	w.Buf, t.Wrote, result = nil, !b.journal.Empty(), Ran
 }
 
 // FewSteps is up to how many steps a task does not prefetch for by itself: who hands out the tasks does that for
 // several shards together.
-const FewSteps = 6
+const SmallTaskSteps = 6
 
 // maxWaste bounds the memory that is kept for replies that nobody wants.
-const maxWaste = 16 << 10
+const maxDiscardBuffer = 16 << 10
 
 // prefetch prepares the lookups of the next steps.
 func (e *Engine) prefetch(steps []SagaStep) {
@@ -332,11 +332,11 @@ func (e *Engine) prefetch(steps []SagaStep) {
 	e.branches.prefetcher.Fetch()
 }
 
-func (e *Engine) sagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
+func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	r := &e.branches.request
 	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: s.Client}
-	if t.Allowance == Probation && s.Each == nil {
-		r.Most = probationElements
+	if t.Limits == Probation && s.Each == nil {
+		r.MaxElements = probationElements
 	}
 	if s.Each != nil {
 		e.StepEach(r, s.Each, &b.journal)
@@ -363,32 +363,32 @@ func (e *Engine) sagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	} else {
 		e.Wait(&k, s.Wait)
 	}
-	e.KS.Record(&b.journal)
-	e.KS.Undo(func() { e.RemoveWaiter(&k, s.Wait) })
-	e.KS.Record(nil)
+	e.KS.SetJournal(&b.journal)
+	e.KS.AddUndo(func() { e.RemoveWaiter(&k, s.Wait) })
+	e.KS.SetJournal(nil)
 }
 
 // end finishes a branch. Blocked clients are served before those who wait
 // for the locks, as they would be after a single command; not if the saga runs
 // again and may be in the way of the first of them.
-func (e *Engine) end(b *branch, how TaskKind) {
-	e.branches.leave(b)
-	if how == TaskCommit {
-		e.KS.Forget(&b.journal)
-		e.committed(b)
+func (e *Engine) endBranch(b *branch, kind TaskKind) {
+	e.branches.remove(b)
+	if kind == TaskCommit {
+		e.KS.Commit(&b.journal)
+		e.commitBranch(b)
 		e.ready = append(e.ready, b.ready...)
 	} else {
-		e.undo(e.KS, b)
+		e.rollbackBranch(e.KS, b)
 		for i := range b.expired { // others who share it may have seen that it had ended
 			e.KS.Peek(&b.expired[i])
 		}
-		e.record()
+		e.notifyRecorders()
 	}
 	e.releaseLocks(b.saga)
-	if how != TaskRetry {
-		e.ready = append(e.ready, b.serve...)
+	if kind != TaskRetry {
+		e.ready = append(e.ready, b.recheck...)
 	}
-	e.ready = append(e.ready, b.behind...)
+	e.ready = append(e.ready, b.deferredReady...)
 	if e.branches.spares < maxSpare {
 		*b = branch{journal: b.journal, logged: b.logged, next: e.branches.spare}
 		e.branches.spare = b
@@ -404,11 +404,11 @@ func (e *Engine) end(b *branch, how TaskKind) {
 func (e *Engine) dropBranches() {
 	for _, id := range e.sagaIDs() {
 		b := e.branches.live.Get(id)
-		e.branches.leave(b)
+		e.branches.remove(b)
 		e.locks.Release(uint64(id))
-		e.KS.Forget(&b.journal)
-		if b.waits != nil {
-			b.waits.finish(Elsewhere)
+		e.KS.Commit(&b.journal)
+		if b.waitingTask != nil {
+			b.waitingTask.finish(WrongNode)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 // read is a task that shares its keys.
 func (p *part) read(saga engine.SagaID, lines ...string) *engine.Task {
 	o := p.run(saga, 1, lines...)
-	o.Shares = true
+	o.ReadOnly = true
 	return o
 }
 
@@ -44,7 +44,7 @@ func TestReadersShareAKeyThatExpires(t *testing.T) {
 	p.do(p.read(5, "GET a"), "5 ran $1 1")
 	p.do(p.read(6, "GET b", "GET a"), "6 ran $1 2 $1 1")
 	p.Now += 100
-	if !p.Engine.Crowded() {
+	if !p.Engine.HasSharedKeys() {
 		t.Error("two share the key")
 	}
 	p.do(p.read(7, "GET b", "GET a"), "7 waits")
@@ -53,8 +53,8 @@ func TestReadersShareAKeyThatExpires(t *testing.T) {
 	p.commit(5, "7 ran $1 2 $-1")
 	p.commit(8)
 	p.commit(7)
-	if p.Engine.Alone != 1 {
-		t.Errorf("%d sagas have waited for others, 1 has", p.Engine.Alone)
+	if p.Engine.LockUpgradeWaits != 1 {
+		t.Errorf("%d sagas have waited for others, 1 has", p.Engine.LockUpgradeWaits)
 	}
 	p.do(p.read(9, "GET a"), "9 ran $-1")
 	p.commit(9)
@@ -89,7 +89,7 @@ func TestReadersFindAgainWhatTheyHaveRead(t *testing.T) {
 	p.do(p.read(5, "GET a"), "5 ran $1 1")
 	p.Now += 10
 	again := p.run(5, 1, "GET a")
-	again.Shares = true
+	again.ReadOnly = true
 	p.do(again, "5 ran $1 1")
 	p.do(p.read(6, "GET a"), "6 waits")
 	p.commit(5, "6 ran $-1")

@@ -14,7 +14,7 @@ import (
 func TestSlicesAreUndone(t *testing.T) {
 	one := string(zset.AppendScore(nil, 1))
 	sets := [][]string{
-		{set.Store, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"}, {set.Extend, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
+		{set.StoreStep, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"}, {set.ExtendStep, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
 	}
 	for _, c := range []struct {
 		before, look, want string
@@ -25,7 +25,7 @@ func TestSlicesAreUndone(t *testing.T) {
 		{"SET d old", "SCARD d", ":3", sets},
 		{"DEL d", "SCARD d", ":3", sets},
 		{"ZADD d 5 old", "ZRANGE d 0 -1", "*3 $1 a $1 b $1 c", [][]string{
-			{"~zstore", "d", "zunionstore", "a", one}, {zset.Extend, "d", "b", one, "c", one},
+			{"~zstore", "d", "zunionstore", "a", one}, {zset.ExtendStep, "d", "b", one, "c", one},
 		}},
 	} {
 		t.Run(c.before, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestSlicesAreUndone(t *testing.T) {
 					all := p.Table.All()
 					info := all[slices.IndexFunc(all, func(info *command.Info) bool { return info.FullName == words[0] })]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
-					if p.Engine.Do(task); task.Result != engine.Ran {
+					if p.Engine.HandleTask(task); task.Result != engine.Ran {
 						t.Fatalf("%s has ended as %d", words[0], task.Result)
 					}
 				}

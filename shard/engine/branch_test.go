@@ -34,12 +34,12 @@ func newPart(t testing.TB) *part {
 		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Spec: &boomRow, Run: boom}})),
 		t:       t, attempts: map[engine.SagaID]uint64{},
 	}
-	p.Engine.Join(2, p)
+	p.Engine.SetCoordinators(2, p)
 	return p
 }
 
 // Answer implements engine.Coordinators.
-func (p *part) Answer(a *engine.SagaResponse) {
+func (p *part) Respond(a *engine.SagaResponse) {
 	if a.Shard != 2 {
 		p.t.Errorf("an answer from shard %d", a.Shard)
 	}
@@ -48,7 +48,7 @@ func (p *part) Answer(a *engine.SagaResponse) {
 }
 
 func (p *part) done(t *engine.Task) {
-	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.Elsewhere: "elsewhere", engine.Doubtful: "doubtful"}[t.Result]
+	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "elsewhere", engine.InDoubt: "doubtful"}[t.Result]
 	if t.Result == engine.Ran {
 		text += " " + strings.TrimSpace(strings.ReplaceAll(string(t.Out), "\r\n", " "))
 	}
@@ -81,7 +81,7 @@ func words(line string) (args [][]byte) {
 func (p *part) do(t *engine.Task, want ...string) {
 	p.t.Helper()
 	p.heard = nil
-	if p.Engine.Do(t); t.Kind == engine.TaskRun && t.Result != engine.Waiting {
+	if p.Engine.HandleTask(t); t.Kind == engine.TaskRun && t.Result != engine.Waiting {
 		p.done(t)
 	}
 	p.expect(want...)
@@ -107,8 +107,8 @@ func (p *part) expect(want ...string) {
 
 func (p *part) idle() {
 	p.t.Helper()
-	if p.Engine.Sagas() != 0 || p.Engine.AnyLocked() {
-		p.t.Errorf("%d sagas, locked %v", p.Engine.Sagas(), p.Engine.AnyLocked())
+	if p.Engine.SagaCount() != 0 || p.Engine.AnyLocked() {
+		p.t.Errorf("%d sagas, locked %v", p.Engine.SagaCount(), p.Engine.AnyLocked())
 	}
 }
 
@@ -195,7 +195,7 @@ func TestWholeShard(t *testing.T) {
 func TestMute(t *testing.T) {
 	p := newPart(t)
 	task := p.run(5, 1, "SET a 1", "GET a")
-	task.Mute = true
+	task.DiscardReplies = true
 	p.do(task, "5 ran")
 	if len(task.Ends) != 0 || !task.Wrote {
 		t.Errorf("%d replies, wrote %v", len(task.Ends), task.Wrote)
@@ -312,7 +312,7 @@ func TestFailingStep(t *testing.T) {
 	p := newPart(t)
 	p.do(p.run(3, 1, "SET b 1"), "3 ran +OK")
 	fails := p.run(5, 1, "SET a 1", "BOOM a")
-	p.stumbles(func() { p.Engine.Do(fails) })
+	p.stumbles(func() { p.Engine.HandleTask(fails) })
 	if fails.Result != engine.Failed {
 		t.Errorf("the task ends as %d", fails.Result)
 	}
@@ -360,9 +360,9 @@ func BenchmarkTask(b *testing.B) {
 				id := engine.SagaID(i + 2)
 				out := engine.Outcome{Out: t.Out[:0], Ends: t.Ends[:0]}
 				*t = engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: p.Now, Work: engine.Work{Steps: steps}, Outcome: out}
-				p.Engine.Do(t)
+				p.Engine.HandleTask(t)
 				t.Kind = engine.TaskCommit
-				p.Engine.Do(t)
+				p.Engine.HandleTask(t)
 			}
 		})
 	}

@@ -18,13 +18,13 @@ type Config struct {
 	StreamMaxBytes   int   // stream-node-max-bytes, 0: any
 	Notify           Class // notify-keyspace-events
 	// TrackedKeys is of how many keys a node remembers which clients have copies, 0: of all.
-	TrackedKeys    int64
-	keyspace.Aging // maxmemory-policy, lfu-log-factor, lfu-decay-time
+	TrackedKeys           int64
+	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
 }
 
 // Follows tells whether the cluster follows a master, so that writes are that master's.
-func (c *Config) Follows() bool { return c.NoExpiry }
+func (c *Config) HasUpstream() bool { return c.NoExpiry }
 
 // Eviction is how keys are evicted when the node has more memory in use than it may.
 type Eviction struct {
@@ -48,8 +48,8 @@ func DefaultConfig() *Config {
 		HLLSparseMax:   3000,
 		ZSetMaxEntries: 128, ZSetMaxValue: 64,
 		StreamMaxEntries: 100, StreamMaxBytes: 4096,
-		Aging:    keyspace.DefaultAging(),
-		Eviction: Eviction{Samples: 5, Tenacity: 10},
+		AccessPolicy: keyspace.DefaultAccessPolicy(),
+		Eviction:     Eviction{Samples: 5, Tenacity: 10},
 	}
 }
 

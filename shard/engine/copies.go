@@ -14,20 +14,20 @@ import (
 // Tracking is what the shards of a node share to tell clients which copies are out of date.
 type Tracking struct {
 	// Tell takes changes while a shard runs, and keeps nothing of the list but what is in it. It must not block or call back.
-	Tell func([]Change)
+	Invalidate func([]Invalidation)
 	// All tells that some clients want to hear of every change, whether they have read the key or not.
-	All atomic.Bool
+	Broadcast atomic.Bool
 	// Keys is how many keys have readers, and Readers how many these are together.
 	Keys, Readers atomic.Int64
 }
 
 // Change tells that a key has changed, or is about to in a saga that holds it locked.
-type Change struct {
+type Invalidation struct {
 	Key     []byte
 	Readers []uint64 // clients that have read it since its last change
-	By      uint64   // a client that does not want to hear of its own changes, 0: none
+	Writer  uint64   // a client that does not want to hear of its own changes, 0: none
 	// Forgotten: the key has not changed, but the shard does not know its readers any more.
-	Forgotten bool
+	Evicted bool
 }
 
 // Client is what a shard needs to know of who sends a command.
@@ -36,12 +36,12 @@ type Client struct {
 	Tracks bool // it keeps copies of the keys that the command reads
 	NoLoop bool // it does not want to hear of its own changes
 	// Untouched: what it reads is as long unused as before (CLIENT NO-TOUCH).
-	Untouched bool
+	NoTouch bool
 }
 
 // author returns the client whose changes a command makes, if that matters. What a command that only reads changes,
 // as a key has expired, is nobody's.
-func (c *Client) author(reads bool) uint64 {
+func (c *Client) noLoopID(reads bool) uint64 {
 	if c.NoLoop && !reads {
 		return c.ID
 	}
@@ -49,66 +49,66 @@ func (c *Client) author(reads bool) uint64 {
 }
 
 // copies are those that clients have of a shard's keys. They do not tell databases apart, as clients do not either.
-type copies struct {
-	node    *Tracking           // nil: there are none
-	readers map[string][]uint64 // by key
-	total   int                 // clients in readers
-	names   int                 // bytes of the keys of readers
-	order   []string            // the keys of readers in the order in which they came, and some that have gone
-	changes []Change            // that nobody was told of yet
-	by      uint64              // see Change.By
-	ks      *keyspace.Keyspace  // is followed, nil: none is
-	end     func()              // ends that
+type trackingTable struct {
+	node          *Tracking           // nil: there are none
+	readers       map[string][]uint64 // by key
+	total         int                 // clients in readers
+	nameBytes     int                 // bytes of the keys of readers
+	order         []string            // the keys of readers in the order in which they came, and some that have gone
+	pending       []Invalidation      // that nobody was told of yet
+	writer        uint64              // see Change.By
+	ks            *keyspace.Keyspace  // is followed, nil: none is
+	stopObserving func()              // ends that
 }
 
 // track notes that a client has read a key. most is Config.TrackedKeys.
-func (c *copies) track(ks *keyspace.Keyspace, key []byte, client uint64, most int64) {
+func (c *trackingTable) track(ks *keyspace.Keyspace, key []byte, client uint64, maxKeys int64) {
 	if c.node == nil {
 		return
 	}
 	c.add(string(key), client)
 	if c.ks != ks {
-		c.follow(ks)
+		c.updateObserver(ks)
 	}
-	c.trim(most)
+	c.trim(maxKeys)
 }
 
-func (c *copies) add(key string, client uint64) {
-	had, there := c.readers[key]
-	if slices.Contains(had, client) {
+func (c *trackingTable) add(key string, client uint64) {
+	readers, found := c.readers[key]
+	if slices.Contains(readers, client) {
 		return
 	}
-	if !there {
+	if !found {
 		if c.readers == nil {
 			c.readers = map[string][]uint64{}
 		}
 		c.order = append(c.order, key)
-		c.names += len(key)
+		c.nameBytes += len(key)
 		c.node.Keys.Add(1)
 	}
-	c.readers[key] = append(had, client)
+	c.readers[key] = append(readers, client)
 	c.total++
 	c.node.Readers.Add(1)
 }
 
 // follow makes c learn of the changes of ks, if anybody wants to know of any, and of no others.
-func (c *copies) follow(ks *keyspace.Keyspace) {
-	wanted := c.node != nil && (len(c.readers) > 0 || c.node.All.Load())
+func (c *trackingTable) updateObserver(ks *keyspace.Keyspace) {
+	wanted := c.node != nil && (len(c.readers) > 0 || c.node.Broadcast.Load())
 	if c.ks != nil && (!wanted || c.ks != ks) {
-		c.end()
-		c.ks, c.end = nil, nil
+		c.stopObserving()
+		c.ks, c.stopObserving = nil, nil
 	}
 	if wanted && c.ks == nil {
-		c.ks, c.end = ks, ks.Observe(c)
+		c.ks, c.stopObserving = ks, ks.Observe(c)
 	}
 }
 
 // remove removes a key and returns its readers, nil if there are none.
-func (c *copies) remove(key string) []uint64 {
+func (c *trackingTable) remove(key string) []uint64 {
 	readers := c.readers[key]
 	if readers != nil {
 		delete(c.readers, key)
-		c.names -= len(key)
+		c.nameBytes -= len(key)
 		c.node.Keys.Add(-1)
 		c.node.Readers.Add(-int64(len(readers)))
 		c.total -= len(readers)
@@ -122,12 +122,12 @@ const maxTrackedNameBytes = 16 << 20
 
 // trim forgets the readers of keys, those that were read first, until the node remembers those of most keys; 0: it may
 // remember all. They have to forget their copies.
-func (c *copies) trim(most int64) {
+func (c *trackingTable) trim(maxKeys int64) {
 	if c.node == nil {
 		return
 	}
-	for most > 0 && len(c.readers) > 0 && (c.node.Keys.Load() > most || c.names > maxTrackedNameBytes) {
-		c.forgetFirst()
+	for maxKeys > 0 && len(c.readers) > 0 && (c.node.Keys.Load() > maxKeys || c.nameBytes > maxTrackedNameBytes) {
+		c.evictOldest()
 	}
 	const spare = 64
 	if len(c.order) > 2*len(c.readers)+spare {
@@ -135,107 +135,117 @@ func (c *copies) trim(most int64) {
 	}
 }
 
-func (c *copies) forgetFirst() {
+func (c *trackingTable) evictOldest() {
 	key := c.order[0]
 	c.order[0] = ""
 	c.order = c.order[1:]
 	if readers := c.remove(key); readers != nil {
-		c.changes = append(c.changes, Change{Key: []byte(key), Readers: readers, Forgotten: true})
+		c.pending = append(c.pending, Invalidation{Key: []byte(key), Readers: readers, Evicted: true})
 	}
 }
 
 // compact removes keys from order that have no readers any more.
-func (c *copies) compact() {
-	met := make(map[string]struct{}, len(c.readers))
+func (c *trackingTable) compact() {
+	seen := make(map[string]struct{}, len(c.readers))
 	c.order = slices.DeleteFunc(c.order, func(key string) bool {
-		_, twice := met[key]
-		_, there := c.readers[key]
-		met[key] = struct{}{}
-		return twice || !there
+		_, duplicate := seen[key]
+		_, found := c.readers[key]
+		seen[key] = struct{}{}
+		return duplicate || !found
 	})
 }
 
 // dismiss forgets all readers, who have to forget their copies.
-func (c *copies) dismiss() {
+func (c *trackingTable) invalidateAll() {
 	for len(c.readers) > 0 {
-		c.forgetFirst()
+		c.evictOldest()
 	}
 	c.order = nil
 }
 
 // take removes the changes that nobody was told of, and appends them to list.
-func (c *copies) take(list []Change) []Change {
-	list = append(list, c.changes...)
-	clear(c.changes)
-	c.changes = c.changes[:0]
+func (c *trackingTable) drain(list []Invalidation) []Invalidation {
+	list = append(list, c.pending...)
+	clear(c.pending)
+	c.pending = c.pending[:0]
 	return list
 }
 
 // TakeChanges removes the changes that e has not told of yet, and appends them to list, for Tracking.Tell.
-func (e *Engine) DrainInvalidations(list []Change) []Change {
-	if len(e.copies.changes) == 0 {
+func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
+	if len(e.tracking.pending) == 0 {
 		return list
 	}
-	return e.copies.take(list)
+	return e.tracking.drain(list)
 }
 
 // FollowAll makes e obey Tracking.All.
-func (e *Engine) UpdateBroadcastTracking() { e.copies.follow(e.KS) }
+func (e *Engine) UpdateBroadcastTracking() { e.tracking.updateObserver(e.KS) }
 
 // changed is called for every change of a key.
-func (c *copies) changed(key []byte) {
+func (c *trackingTable) invalidate(key []byte) {
 	readers := c.remove(string(key))
-	if readers == nil && !c.node.All.Load() {
+	if readers == nil && !c.node.Broadcast.Load() {
 		return
 	}
-	if n := len(c.changes); n > 0 && readers == nil && c.changes[n-1].By == c.by && string(c.changes[n-1].Key) == string(key) {
+	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer && string(c.pending[n-1].Key) == string(key) {
 		return // a command changes the elements of a value one by one
 	}
-	c.changes = append(c.changes, Change{Key: slices.Clone(key), Readers: readers, By: c.by})
+	c.pending = append(c.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: c.writer})
 }
 
 // Key implements keyspace.Observer, as do the methods that follow.
-func (c *copies) Key(k *keyspace.Key) { c.changed(k.Name) }
+func (c *trackingTable) Key(k *keyspace.Key) { c.invalidate(k.Name) }
 
 // Expiry implements keyspace.Observer.
-func (c *copies) Expiry(k *keyspace.Key) { c.changed(k.Name) }
+func (c *trackingTable) Expiry(k *keyspace.Key) { c.invalidate(k.Name) }
 
 // Packed implements keyspace.Observer.
-func (c *copies) Packed(k *keyspace.Key, _ []byte) { c.changed(k.Name) }
+func (c *trackingTable) Packed(k *keyspace.Key, _ []byte) { c.invalidate(k.Name) }
 
 // Bytes implements keyspace.Observer.
-func (c *copies) Bytes(k *keyspace.Key, _, _ int) { c.changed(k.Name) }
+func (c *trackingTable) Bytes(k *keyspace.Key, _, _ int) { c.invalidate(k.Name) }
 
 // Renamed implements keyspace.Observer.
-func (c *copies) Renamed(from, to *keyspace.Key) {
-	c.changed(from.Name)
-	c.changed(to.Name)
+func (c *trackingTable) Renamed(from, to *keyspace.Key) {
+	c.invalidate(from.Name)
+	c.invalidate(to.Name)
 }
 
 // Element implements keyspace.Observer.
-func (c *copies) Element(k *keyspace.Key, _ keyspace.Tabled, _ uint64, _ []byte) { c.changed(k.Name) }
+func (c *trackingTable) Element(k *keyspace.Key, _ keyspace.TableObject, _ uint64, _ []byte) {
+	c.invalidate(k.Name)
+}
 
 // Part implements keyspace.Observer.
-func (c *copies) Part(k *keyspace.Key, _ keyspace.Parted, _ []byte) { c.changed(k.Name) }
+func (c *trackingTable) Part(k *keyspace.Key, _ keyspace.OrderedObject, _ []byte) {
+	c.invalidate(k.Name)
+}
 
 // Inserted implements keyspace.Observer.
-func (c *copies) Inserted(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { c.changed(k.Name) }
+func (c *trackingTable) Inserted(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
+	c.invalidate(k.Name)
+}
 
 // Removed implements keyspace.Observer.
-func (c *copies) Removed(k *keyspace.Key, _ keyspace.Sequenced, _, _ int) { c.changed(k.Name) }
+func (c *trackingTable) Removed(k *keyspace.Key, _ keyspace.ListObject, _, _ int) {
+	c.invalidate(k.Name)
+}
 
 // Replaced implements keyspace.Observer.
-func (c *copies) Replaced(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { c.changed(k.Name) }
+func (c *trackingTable) Replaced(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
+	c.invalidate(k.Name)
+}
 
 // Flushed implements keyspace.Observer: see emptied.
-func (c *copies) Flushed(int) {}
+func (c *trackingTable) Flushed(int) {}
 
 // Swapped implements keyspace.Observer: see emptied.
-func (c *copies) Swapped(_, _ int) {}
+func (c *trackingTable) Swapped(_, _ int) {}
 
 // emptied forgets all readers, as a command empties or exchanges databases. Whoever runs that tells all clients to forget
 // all copies, once it is certain that it is not undone.
-func (c *copies) emptied(ks *keyspace.Keyspace) {
+func (c *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
 	if len(c.readers) == 0 {
 		return
 	}
@@ -248,7 +258,7 @@ func (c *copies) emptied(ks *keyspace.Keyspace) {
 	if !ks.Journaling() {
 		return
 	}
-	ks.Undo(func() {
+	ks.AddUndo(func() {
 		for _, key := range order {
 			for _, client := range readers[key] {
 				c.add(key, client)
@@ -258,4 +268,4 @@ func (c *copies) emptied(ks *keyspace.Keyspace) {
 }
 
 // Copied returns of how many keys of e clients have copies, and how many these are.
-func (e *Engine) TrackingStats() (keys, copies int) { return len(e.copies.readers), e.copies.total }
+func (e *Engine) TrackingStats() (keys, items int) { return len(e.tracking.readers), e.tracking.total }

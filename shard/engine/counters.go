@@ -60,7 +60,7 @@ func (c *NodeCounters) Reset() (resets uint64) {
 }
 
 // counting connects a shard's counters to those of its node.
-type counting struct {
+type counterState struct {
 	nodeCounters *NodeCounters // nil if the shard belongs to no node
 	resets       uint64        // the last reset that the shard has applied
 }

@@ -24,20 +24,20 @@ type Ctx struct {
 	// Slice, if not nil, asks for a part of the reply.
 	Slice *Slice
 
-	engine *Engine
-	most   int  // Request.Most
-	left   bool // see Long
+	engine      *Engine
+	maxElements int  // Request.Most
+	abandoned   bool // see Long
 }
 
 // Long tells that the command must end at once, without a reply or a change, as it is about to read so many elements while an
 // event loop waits for it. It runs again elsewhere. Reading takes about a quarter of the time of other work.
-func (c *Ctx) Long(n int) bool {
-	c.left = c.most > 0 && n/readsAtOnce > c.most
-	return c.left
+func (c *Ctx) ExceedsBudget(n int) bool {
+	c.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
+	return c.abandoned
 }
 
 // readsAtOnce is how many elements are read in the time in which one is stored.
-const readsAtOnce = 4
+const readsPerWrite = 4
 
 // Now returns the shard's time in Unix milliseconds.
 func (c *Ctx) Now() int64 { return c.KS.Now() }
@@ -46,8 +46,8 @@ func (c *Ctx) Now() int64 { return c.KS.Now() }
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }
 
 // Look is Find that does not count as a use of the key.
-func (c *Ctx) Look() data.Ref {
-	c.KS.Untouched = true
+func (c *Ctx) FindNoTouch() data.Ref {
+	c.KS.NoTouch = true
 	return c.KS.Find(&c.Key)
 }
 
@@ -106,7 +106,7 @@ func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 // Changed tells watchers that the key's value has changed, and publishes a keyspace event of that
 // class.
 func (c *Ctx) Changed(class Class, event string) {
-	c.engine.changed(&c.Key)
+	c.engine.keyChanged(&c.Key)
 	c.Notify(class, event)
 }
 
@@ -118,7 +118,7 @@ func (c *Ctx) Notify(class Class, event string) {
 }
 
 // Ready tells the engine that the key may now serve blocked clients.
-func (c *Ctx) Ready() {
+func (c *Ctx) SignalReady() {
 	if len(c.engine.waiting) > 0 {
 		c.engine.markReady(&c.Key)
 	}
@@ -149,18 +149,18 @@ func (c *Ctx) Float(i int) (float64, bool) {
 }
 
 // Is tells whether argument i is the word, which is given in upper case.
-func (c *Ctx) Is(i int, word string) bool { return IsWord(c.Args[i], word) }
+func (c *Ctx) ArgIs(i int, keyword string) bool { return IsKeyword(c.Args[i], keyword) }
 
 // IsWord compares without regard to case; word is given in upper case.
-func IsWord(arg []byte, word string) bool {
-	if len(arg) != len(word) {
+func IsKeyword(arg []byte, keyword string) bool {
+	if len(arg) != len(keyword) {
 		return false
 	}
 	for i, b := range arg {
 		if b >= 'a' && b <= 'z' {
 			b -= 'a' - 'A'
 		}
-		if b != word[i] {
+		if b != keyword[i] {
 			return false
 		}
 	}

@@ -9,4 +9,4 @@ func (c *Ctx) Engine() *Engine { return c.engine }
 func (e *Engine) Random() uint64 { return e.rand.Uint64() }
 
 // Crowd returns how many keys are watched and how many have blocked clients.
-func (e *Engine) Crowd() (watched, waiting int) { return len(e.watched), len(e.waiting) }
+func (e *Engine) WatchedAndBlocked() (watched, waiting int) { return len(e.watched), len(e.waiting) }

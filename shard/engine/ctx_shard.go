@@ -33,7 +33,7 @@ func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 // Flush empties a database of this shard. Its watched keys count as changed.
 func (c *Ctx) Flush(db int) {
 	c.engine.TouchDB(db, db)
-	c.engine.copies.emptied(c.KS)
+	c.engine.tracking.clearForFlush(c.KS)
 	c.engine.Changes += uint64(c.KS.Flush(db))
 	c.engine.MarkDBReady(db)
 }
@@ -47,7 +47,7 @@ func (c *Ctx) SwapDB(a, b int) {
 	}
 	c.engine.TouchDB(a, b)
 	c.engine.TouchDB(b, a)
-	c.engine.copies.emptied(c.KS)
+	c.engine.tracking.clearForFlush(c.KS)
 	c.KS.Swap(a, b)
 	c.engine.MarkDBReady(a)
 	c.engine.MarkDBReady(b)

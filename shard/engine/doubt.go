@@ -12,31 +12,31 @@ import (
 
 // beginDoubt marks a branch, and sends those away who wait for its keys.
 func (e *Engine) markInDoubt(b *branch) {
-	if b.doubt {
+	if b.inDoubt {
 		return
 	}
-	b.doubt = true
-	e.branches.doubts++
-	e.Expel() // those who wait for others come again
+	b.inDoubt = true
+	e.branches.inDoubt++
+	e.RejectWaiters() // those who wait for others come again
 	for _, id := range e.sagaIDs() {
-		if other := e.branches.live.Get(id); other.waits != nil && slices.ContainsFunc(e.locks.Waits(uint64(id)), e.branches.doubtful(&e.locks)) {
-			t := other.waits
-			other.waits = nil
-			t.finish(Doubtful)
+		if other := e.branches.live.Get(id); other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), e.branches.lockedInDoubt(&e.locks)) {
+			t := other.waitingTask
+			other.waitingTask = nil
+			t.finish(InDoubt)
 		}
 	}
 }
 
 // doubtful returns a function that tells whether a saga in doubt has locked a key.
-func (s *branches) doubtful(table *locks.Table) func(locks.Key) bool {
+func (s *branches) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
 	return func(key locks.Key) bool {
-		if s.doubts == 0 {
+		if s.inDoubt == 0 {
 			return false
 		}
 		s.holders = table.Holders(s.holders[:0], key, 0)
 		return slices.ContainsFunc(s.holders, func(saga uint64) bool {
 			b := s.live.Get(SagaID(saga))
-			return b != nil && b.doubt
+			return b != nil && b.inDoubt
 		})
 	}
 }

@@ -15,7 +15,7 @@ func TestDoubt(t *testing.T) {
 		p.do(p.run(9, 1, "GET a"), "9 waits")
 		p.do(p.run(10, 1, "GET b"), "10 waits")
 		waits := p.ask(0, "GET a")
-		p.do(&engine.Task{Kind: engine.TaskDoubt, Saga: 7, Attempt: 1, Now: p.Now}, "9 doubtful")
+		p.do(&engine.Task{Kind: engine.TaskInDoubt, Saga: 7, Attempt: 1, Now: p.Now}, "9 doubtful")
 		if *waits != "refused" {
 			t.Errorf("who has waited is answered %q", *waits)
 		}

@@ -15,7 +15,7 @@ import (
 
 const (
 	// EachHead is the length of the number.
-	EachHead = 4
+	EachHeaderSize = 4
 	// maxEachReply is at how many bytes of reply a step ends early. The caller asks again for the
 	// keys that are left.
 	maxEachReply = 4 << 20
@@ -25,16 +25,16 @@ const (
 // bytes. It ignores r.Slot.
 func (e *Engine) StepEach(r *Request, names words.Packed, j *keyspace.Journal) {
 	from, n := len(r.Out.Buf), uint32(0)
-	r.Out.Buf = slices.Grow(r.Out.Buf, EachHead+min(len(names), maxEachReply)) // values are about as long as names
-	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHead)...)
+	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply)) // values are about as long as names
+	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHeaderSize)...)
 	e.branches.each = append(e.branches.each[:0], r.Args...)
 	r.Args = e.branches.each
 	e.advance(r.Now)
-	e.KS.Record(j)
-	defer e.KS.Record(nil)
+	e.KS.SetJournal(j)
+	defer e.KS.SetJournal(nil)
 	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-from < maxEachReply && !r.Out.Exceeded(); n++ {
 		if n%keyspace.MaxPrefetch == 0 {
-			e.fetchNames(r.DB, names)
+			e.prefetchNames(r.DB, names)
 		}
 		name, names = names.Next()
 		r.Args[r.Key], r.Slot = name, e.branches.slots[n%keyspace.MaxPrefetch]
@@ -48,7 +48,7 @@ func (e *Engine) StepEach(r *Request, names words.Packed, j *keyspace.Journal) {
 func EachCount(out []byte) int { return int(binary.LittleEndian.Uint32(out)) }
 
 // fetchNames prefetches for the first MaxPrefetch names, and finds their slots.
-func (e *Engine) fetchNames(db int, names words.Packed) {
+func (e *Engine) prefetchNames(db int, names words.Packed) {
 	for i := 0; i < keyspace.MaxPrefetch && len(names) > 0; i++ {
 		var name []byte
 		name, names = names.Next()
@@ -61,7 +61,7 @@ func (e *Engine) fetchNames(db int, names words.Packed) {
 // LockedAny tells whether one of the keys names stops a command that only reads.
 func (e *Engine) MustWaitForAny(db int, names words.Packed, now int64) bool {
 	for name := []byte(nil); len(names) > 0 && e.locks.Len() > 0; {
-		if name, names = names.Next(); e.Stops(db, name, now, true) {
+		if name, names = names.Next(); e.MustWait(db, name, now, true) {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func (e *Engine) MustWaitForAny(db int, names words.Packed, now int64) bool {
 }
 
 // locks calls f with each lock that the step needs. Their names are the step's memory.
-func (s *SagaStep) locks(f func(locks.Key)) {
+func (s *SagaStep) eachLock(f func(locks.Key)) {
 	if s.Each == nil {
 		f(locks.KeyOf(s.DB, s.Args[s.Key]))
 	}

@@ -27,7 +27,7 @@ func TestStepEach(t *testing.T) {
 		out := &reply.Writer{Proto: reply.RESP2}
 		r := &engine.Request{Cmd: h.Table.Internal("~get"), Key: 1, Args: make([][]byte, 2), Out: out, Now: h.Now}
 		h.Engine.StepEach(r, names, nil)
-		return engine.EachCount(out.Buf), out.Buf[engine.EachHead:]
+		return engine.EachCount(out.Buf), out.Buf[engine.EachHeaderSize:]
 	}
 	if n, replies := read(small); n != 11 || !bytes.HasPrefix(replies, []byte("$1\r\n0\r\n$1\r\n1\r\n")) || !bytes.HasSuffix(replies, []byte("9\r\n$-1\r\n")) {
 		t.Errorf("%d keys: %q", n, replies)

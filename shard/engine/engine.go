@@ -26,16 +26,16 @@ type Engine struct {
 	Published
 	handlers []Handler
 	recording
-	cfg      *Config
-	ahead    int64 // the shard's time minus the node's clock, milliseconds: see time.go
-	ctx      Ctx
-	rand     *rng.Rand
-	locks    locks.Table
-	branches branches
+	cfg         *Config
+	clockOffset int64 // the shard's time minus the node's clock, milliseconds: see time.go
+	ctx         Ctx
+	rand        *rng.Rand
+	locks       locks.Table
+	branches    branches
 
 	watched  map[watchKey]*watchEntry
 	versions uint64 // the last version of any key
-	copies   copies
+	tracking trackingTable
 
 	waiting   map[watchKey]*waitQueue
 	positions uint64         // the last position in any queue
@@ -44,15 +44,15 @@ type Engine struct {
 	assignment
 
 	// Behind is Progress.Behind of an export, else 0. Any goroutine may read it.
-	Behind  atomic.Int64
-	export  *export
-	imports *importing
-	arrived arrived
-	scans   []*SnapshotScan      // under way, also the export's
-	retired []*keyspace.Keyspace // data that has moved away, to be freed
+	ExportPendingBytes atomic.Int64
+	export             *export
+	imports            *importState
+	origin             dataOrigin
+	scans              []*SnapshotScan      // under way, also the export's
+	retired            []*keyspace.Keyspace // data that has moved away, to be freed
 
-	counting
-	tallied tallied
+	counterState
+	keyCounts shardKeyCounts
 }
 
 // Counts are counted since the start of the shard.
@@ -63,7 +63,7 @@ type Counts struct {
 	Commands uint64
 	// Alone counts the sagas that have waited for others to release a shared key, as it was to
 	// expire.
-	Alone uint64
+	LockUpgradeWaits uint64
 }
 
 // Published are figures as of the last Tick, which any goroutine may read.
@@ -73,10 +73,10 @@ type Published struct {
 	// Keys is how many keys the shard had in all databases.
 	Keys atomic.Int64
 	// Changed is Counts.Changes.
-	Changed atomic.Uint64
+	ChangeCount atomic.Uint64
 	// Ran is Counts.Commands.
-	Ran atomic.Uint64
-	weighed
+	CommandCount atomic.Uint64
+	memoryAccount
 }
 
 // Options make an Engine.
@@ -106,12 +106,12 @@ func New(o Options) *Engine {
 		rand:      rng.New(o.Seed),
 		locks:     locks.Table{Seed: o.Seed},
 		branches:  branches{scratch: &scratch{}},
-		watched:   map[watchKey]*watchEntry{}, copies: copies{node: o.Tracking},
+		watched:   map[watchKey]*watchEntry{}, tracking: trackingTable{node: o.Tracking},
 		waiting:    map[watchKey]*waitQueue{},
 		assignment: assignment{epoch: 1, closed: o.Closed},
 	}
 	e.memory = o.Memory
-	e.counting = counting{nodeCounters: o.Counters, resets: o.Counters.Report().Resets}
+	e.counterState = counterState{nodeCounters: o.Counters, resets: o.Counters.Report().Resets}
 	e.KS.Events = e
 	e.attach(e.KS)
 	e.ctx = Ctx{KS: e.KS, Rand: e.rand, engine: e}
@@ -127,9 +127,9 @@ func New(o Options) *Engine {
 // SetConfig replaces the configuration from the next command on.
 func (e *Engine) SetConfig(cfg *Config) {
 	e.cfg, e.limited = cfg, cfg.MaxMemory > 0 && e.memory != nil
-	e.KS.SetAging(cfg.Aging)
-	e.teller = e.newLookupNotifier()
-	e.copies.trim(cfg.TrackedKeys)
+	e.KS.SetAccessPolicy(cfg.AccessPolicy)
+	e.lookupNotifier = e.newLookupNotifier()
+	e.tracking.trim(cfg.TrackedKeys)
 }
 
 // Request is one command for a shard.
@@ -145,9 +145,9 @@ type Request struct {
 	// Client is who sends the command, if that matters.
 	Client Client
 	// Most, if not 0, is about how many elements the command may handle, as an event loop waits for it, see Ctx.Long.
-	Most int
+	MaxElements int
 	// Allowance selects the limits of a read that is not part of a saga.
-	Allowance Allowance
+	Limits LimitClass
 	// Admit, if not nil, is called before a request runs that has waited at a lock. If it returns false, the request
 	// is refused.
 	Admit func() bool
@@ -172,8 +172,8 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		return false
 	}
 	e.advance(r.Now)
-	if e.ctx.left = false; e.locks.Len() > 0 {
-		if waits = e.mustWait(r); waits || r.Refused {
+	if e.ctx.abandoned = false; e.locks.Len() > 0 {
+		if waits = e.waitIfLocked(r); waits || r.Refused {
 			return waits
 		}
 	}
@@ -181,10 +181,10 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		r.Out.Error(reply.ErrShardFull)
 		return false
 	}
-	if e.runAlone(r); e.ctx.left {
+	if e.runStandalone(r); e.ctx.abandoned {
 		return true
 	}
-	e.done(r.Out)
+	e.finishCommand(r.Out)
 	if len(e.ready) > 0 {
 		e.ServeReady()
 	}
@@ -193,7 +193,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 
 // Run runs f on the shard. It is for what is too rare to be a request or a task.
 func (e *Engine) Run(f func(*Engine)) {
-	e.mark()
+	e.markCountsDirty()
 	f(e)
 }
 
@@ -201,14 +201,14 @@ func (e *Engine) Run(f func(*Engine)) {
 // after the request has waited. If the command panics, its client gets an error, and the panic
 // goes on to the shard's supervisor.
 func (e *Engine) HandleMessage(r *Request) {
-	survived := false
+	completed := false
 	defer func() {
-		if !survived {
+		if !completed {
 			r.fail()
 		}
 	}()
 	waits := e.Handle(r)
-	if survived = true; !waits {
+	if completed = true; !waits {
 		r.Done()
 	}
 }
@@ -224,7 +224,7 @@ func (r *Request) fail() {
 // run runs the command. The caller has checked the locks.
 func (e *Engine) run(r *Request) {
 	c := &e.ctx
-	c.Args, c.Out, c.Cfg, c.Name, c.Slice, c.most, c.left = r.Args, r.Out, e.cfg, r.Cmd.FullName, nil, r.Most, false
+	c.Args, c.Out, c.Cfg, c.Name, c.Slice, c.maxElements, c.abandoned = r.Args, r.Out, e.cfg, r.Cmd.FullName, nil, r.MaxElements, false
 	if r.Key > 0 {
 		e.KS.KeyInSlot(&c.Key, r.DB, r.Slot, r.Args[r.Key])
 	} else {
@@ -232,10 +232,10 @@ func (e *Engine) run(r *Request) {
 	}
 	e.Commands++
 	reads := r.Cmd.Flags&command.ReadOnly != 0
-	e.KS.CountLookups, e.KS.Untouched, e.copies.by = reads && !isUnasked(r.Args), r.Client.Untouched, r.Client.author(reads)
-	e.KS.Tell, e.KS.Hiding = e.teller, e.KS.Paused && reads
+	e.KS.CountLookups, e.KS.NoTouch, e.tracking.writer = reads && !isInternalLookup(r.Args), r.Client.NoTouch, r.Client.noLoopID(reads)
+	e.KS.OnNewOrMiss, e.KS.HideExpired = e.lookupNotifier, e.KS.Paused && reads
 	e.handlers[r.Cmd.ID](c)
-	if e.KS.Tell, e.KS.Hiding = nil, false; c.left {
+	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; c.abandoned {
 		e.Commands--
 		if e.KS.CountLookups {
 			e.KS.UncountHit()
@@ -243,86 +243,86 @@ func (e *Engine) run(r *Request) {
 		return
 	}
 	if r.Client.Tracks && reads {
-		e.copies.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
+		e.tracking.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
 	}
-	e.record()
+	e.notifyRecorders()
 	if e.changes != nil {
-		e.changes.Depend(&c.Key, r.Out)
+		e.changes.AddDependency(&c.Key, r.Out)
 	}
 }
 
 // Unasked is the first word of a step that only looks whether a program may change a key: nobody has asked for that key's value,
 // so the lookup is not counted.
-var Unasked = []byte("~")
+var InternalLookup = []byte("~")
 
-func isUnasked(args [][]byte) bool {
-	return len(args) > 0 && len(args[0]) == 1 && args[0][0] == Unasked[0]
+func isInternalLookup(args [][]byte) bool {
+	return len(args) > 0 && len(args[0]) == 1 && args[0][0] == InternalLookup[0]
 }
 
 // record tells the recorder and walks that a command has ended, which may have changed data.
-func (e *Engine) record() {
+func (e *Engine) notifyRecorders() {
 	if e.recorder != nil {
 		e.recorder.Done()
 	}
 	if len(e.scans) > 0 {
 		for _, w := range e.scans {
-			w.Done()
+			w.CommandDone()
 		}
 		if e.export != nil {
-			e.Behind.Store(int64(e.export.behind()))
+			e.ExportPendingBytes.Store(int64(e.export.pendingBytes()))
 		}
 	}
 }
 
 // mustWait tells whether the request's key is locked, or without a key any key of the shard. A
 // request with Done then joins the queue.
-func (e *Engine) mustWait(r *Request) bool {
+func (e *Engine) waitIfLocked(r *Request) bool {
 	key := locks.Key{DB: uint8(r.DB)}
 	if r.Key > 0 {
 		key = locks.KeyOf(r.DB, r.Args[r.Key])
 	} else {
 		key.All = true
 	}
-	if !e.locks.Held(key) || r.Cmd.Flags&command.ReadOnly != 0 && e.canReadShared(key) {
+	if !e.locks.Blocks(key) || r.Cmd.Flags&command.ReadOnly != 0 && e.canReadShared(key) {
 		return false
 	}
-	if r.Refused = e.branches.doubtful(&e.locks)(key); r.Refused {
+	if r.Refused = e.branches.lockedInDoubt(&e.locks)(key); r.Refused {
 		return false
 	}
 	if r.Done != nil {
-		e.locks.Wait(key, func() { e.runWaited(r) })
+		e.locks.Wait(key, func() { e.runAfterWait(r) })
 	}
 	return true
 }
 
 // runWaited runs a request that has waited at a lock.
-func (e *Engine) runWaited(r *Request) {
-	survived := false
+func (e *Engine) runAfterWait(r *Request) {
+	completed := false
 	defer func() {
-		if !survived {
+		if !completed {
 			r.fail()
 		}
 	}()
-	if r.Refused = e.closed || e.expelling || r.Admit != nil && !r.Admit(); !r.Refused {
-		e.runAlone(r)
-		e.done(r.Out)
+	if r.Refused = e.closed || e.rejectingWaiters || r.Admit != nil && !r.Admit(); !r.Refused {
+		e.runStandalone(r)
+		e.finishCommand(r.Out)
 	}
-	survived = true
+	completed = true
 	r.Done()
 }
 
 // Locked tells whether a saga has locked the key.
 func (e *Engine) Locked(db int, name []byte) bool {
-	return e.locks.Len() > 0 && e.locks.Held(locks.KeyOf(db, name))
+	return e.locks.Len() > 0 && e.locks.Blocks(locks.KeyOf(db, name))
 }
 
 // Stops is Locked for a command at the time now that perhaps only reads, and then does not mind sagas that only read too.
-func (e *Engine) Stops(db int, name []byte, now int64, reads bool) bool {
+func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
 	if !e.Locked(db, name) {
 		return false
 	}
 	e.advance(now)
-	return !reads || !e.canReadShared(locks.KeyOf(db, name))
+	return !readOnly || !e.canReadShared(locks.KeyOf(db, name))
 }
 
 // shares tells whether a command that reads the key may run, as all sagas that have locked it only read. If the key's time has
@@ -333,46 +333,46 @@ func (e *Engine) canReadShared(key locks.Key) bool {
 	}
 	var k keyspace.Key
 	e.KS.Key(&k, int(key.DB), []byte(key.Name))
-	return !e.KS.Due(&k)
+	return !e.KS.IsExpired(&k)
 }
 
 // AnyLocked tells whether sagas hold or wait for any lock of the shard.
 func (e *Engine) AnyLocked() bool { return e.locks.Len() > 0 }
 
 // Crowded tells whether several sagas share a key.
-func (e *Engine) Crowded() bool { return e.locks.Crowded() }
+func (e *Engine) HasSharedKeys() bool { return e.locks.HasSharedKeys() }
 
 // Step runs one command of a saga, without a look at locks. j, if not nil, takes how to undo it.
 func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 	e.advance(r.Now)
 	if j != nil {
-		e.KS.Record(j)
-		defer e.KS.Record(nil)
+		e.KS.SetJournal(j)
+		defer e.KS.SetJournal(nil)
 	}
 	e.run(r)
 }
 
 // Left tells whether the last command has done nothing, as it takes longer than Request.Most allows.
-func (e *Engine) Abandoned() bool { return e.ctx.left }
+func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 
 // Tick does a bounded part of the shard's background work: it expires keys and frees memory. It
 // returns whether there is more, so that the next Tick comes soon.
 func (e *Engine) Tick(now int64) (more bool) {
-	e.approachClock(now)
+	e.slewClock(now)
 	e.advance(now)
-	e.copies.by = 0
+	e.tracking.writer = 0
 	more = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
-	e.record()
+	e.notifyRecorders()
 	e.KS.Collect(collectPerTick)
 	e.KS.Trim()
 	if len(e.ready) > 0 {
 		e.ServeReady()
 	}
-	e.remind(now)
-	e.copies.follow(e.KS)
+	e.resendNotifications(now)
+	e.tracking.updateObserver(e.KS)
 	more = e.collectRetired() || more
 	e.publishStats()
-	return more || e.KS.Garbage()
+	return more || e.KS.HasGarbage()
 }
 
 // What one Tick does at most. Each takes about 100 µs, so that no command waits longer.
@@ -385,8 +385,8 @@ func (e *Engine) isLocked(k *keyspace.Key) bool { return e.Locked(int(k.DB), k.N
 
 // Expired implements keyspace.Events.
 func (e *Engine) Expired(k *keyspace.Key) {
-	if e.changed(k); e.feed != nil {
-		e.feed.Gone(k)
+	if e.keyChanged(k); e.feed != nil {
+		e.feed.AddRemoval(k)
 	}
 	if b := e.branches.running; b != nil {
 		key := *k
@@ -415,19 +415,19 @@ func (e *Engine) newLookupNotifier() func(k *keyspace.Key, missed bool) {
 
 func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
 	if b := e.branches.running; b != nil {
-		b.notes = append(b.notes, note{int(k.DB), class, event, slices.Clone(k.Name)})
+		b.events = append(b.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 		return
 	}
-	e.events = append(e.events, note{int(k.DB), class, event, slices.Clone(k.Name)})
+	e.events = append(e.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 }
 
 // changed counts a change of a key and tells its watchers.
-func (e *Engine) changed(k *keyspace.Key) {
+func (e *Engine) keyChanged(k *keyspace.Key) {
 	e.Changes++
 	if len(e.watched) > 0 {
 		e.touchWatched(k)
 	}
-	if len(e.waiting) > 0 && e.waiting[watchKey{k.DB, string(k.Name)}].needed() {
+	if len(e.waiting) > 0 && e.waiting[watchKey{k.DB, string(k.Name)}].watchesDeletion() {
 		e.markReady(k)
 	}
 }

@@ -225,7 +225,7 @@ func TestTickExpires(t *testing.T) {
 	if n := h.Engine.KS.Len(0); n > 1+5000/4 {
 		t.Errorf("%d keys left", n)
 	}
-	h.Engine.Settle()
+	h.Engine.Flush()
 	if len(h.Events) != 5001-h.Engine.KS.Len(0) || !strings.HasPrefix(h.Events[0], "expired k") {
 		t.Errorf("%d events, the first %s", len(h.Events), h.Events[0])
 	}

@@ -53,7 +53,7 @@ func TestExportOfWhatIsUndone(t *testing.T) {
 		p := newPart(t)
 		p.Do("SET a 1")
 		p.Do("SET b 2")
-		p.Engine.Join(2, p)
+		p.Engine.SetCoordinators(2, p)
 		if late {
 			p.Engine.BeginExport(9)
 		}

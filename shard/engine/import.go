@@ -25,16 +25,16 @@ var (
 const maxTime = 253402300800000
 
 // maxBegun bounds the bytes of operations that span several chunks. It is more than one element has.
-const maxBegun = 1 << 30
+const maxPartialBytes = 1 << 30
 
-type importing struct {
+type importState struct {
 	move     uint64
 	seq      uint64 // of the next chunk
 	bytes    int64
 	makers   *keyspace.Makers
 	ks       *keyspace.Keyspace // nil before the first chunk
 	data     *keyspace.Import
-	begun    []byte // operations that go on in the next chunk
+	partial  []byte // operations that go on in the next chunk
 	state    [4]uint64
 	complete bool
 	err      error
@@ -47,11 +47,11 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 		panic("engine: an import into an open shard")
 	}
 	e.AbortImport()
-	e.imports = &importing{move: move, makers: makers}
+	e.imports = &importState{move: move, makers: makers}
 	for db := range keyspace.Databases {
 		if e.KS.Len(db) > 0 {
-			_, _, seed := e.KS.Origin()
-			e.retire(e.empty(seed))
+			_, _, seed := e.KS.Params()
+			e.retire(e.newEmptyKeyspace(seed))
 			return
 		}
 	}
@@ -61,7 +61,7 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 // that it has taken before.
 func (e *Engine) ImportChunk(chunk []byte) error {
 	m := e.imports
-	if m == nil || len(chunk) < chunkHead {
+	if m == nil || len(chunk) < chunkHeaderSize {
 		return errChunk
 	}
 	if m.err != nil {
@@ -85,57 +85,57 @@ func (e *Engine) ImportChunk(chunk []byte) error {
 	return nil
 }
 
-func (e *Engine) importNext(m *importing, chunk []byte) error {
-	kind, body := chunk[0], chunk[chunkHead:]
+func (e *Engine) importNext(m *importState, chunk []byte) error {
+	kind, body := chunk[0], chunk[chunkHeaderSize:]
 	now := binary.LittleEndian.Uint64(chunk[17:])
 	if now > maxTime || m.complete || (kind == chunkBegin) != (m.seq == 0) || len(chunk) > MaxChunk {
 		return errChunk
 	}
 	if kind == chunkBegin {
-		return e.importOrigin(m, body)
+		return e.importParams(m, body)
 	}
 	m.ks.Advance(int64(now))
 	switch kind {
-	case chunkPart:
-		if m.begun = append(m.begun, body...); len(m.begun) > maxBegun {
+	case chunkPartial:
+		if m.partial = append(m.partial, body...); len(m.partial) > maxPartialBytes {
 			return errChunk
 		}
 		return nil
 	case chunkData:
-		if len(m.begun) > 0 {
-			body, m.begun = append(m.begun, body...), nil
+		if len(m.partial) > 0 {
+			body, m.partial = append(m.partial, body...), nil
 		}
 		if e.changes != nil {
-			e.changes.Incoming(m.move, int64(now), body)
+			e.changes.LogMoveData(m.move, int64(now), body)
 		}
 		return m.data.Apply(body)
 	case chunkEnd:
-		if err := m.end(body); err != nil || e.changes == nil {
+		if err := m.finish(body); err != nil || e.changes == nil {
 			return err
 		}
-		e.changes.Arrived(m.move)
+		e.changes.LogMoveFinished(m.move)
 		return nil
 	}
 	return errChunk
 }
 
-func (e *Engine) importOrigin(m *importing, body []byte) error {
+func (e *Engine) importParams(m *importState, body []byte) error {
 	if len(body) != 12 {
 		return errChunk
 	}
 	first, count := int(binary.LittleEndian.Uint16(body)), int(binary.LittleEndian.Uint16(body[2:]))
-	if f, c, _ := e.KS.Origin(); first != f || count != c {
+	if f, c, _ := e.KS.Params(); first != f || count != c {
 		return fmt.Errorf("%w: %d slots from %d on are not this shard's", errChunk, count, first)
 	}
-	m.ks = e.KS.Successor(binary.LittleEndian.Uint64(body[4:]))
+	m.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
 	m.data = keyspace.NewImport(m.ks, m.makers)
 	if e.changes != nil {
-		e.changes.Arriving(m.move, m.ks)
+		e.changes.LogMoveStarted(m.move, m.ks)
 	}
 	return nil
 }
 
-func (m *importing) end(body []byte) error {
+func (m *importState) finish(body []byte) error {
 	if len(body) != 8*len(m.state) {
 		return errChunk
 	}
@@ -171,10 +171,10 @@ func (e *Engine) EndImport(now int64) error {
 	}
 	e.imports = nil
 	e.retire(m.ks)
-	e.arrived = arrived{changelog.Moved, m.move}
-	e.resume(now)
+	e.origin = dataOrigin{changelog.Moved, m.move}
+	e.rebaseClock(now)
 	if e.cfg != nil {
-		e.KS.SetAging(e.cfg.Aging)
+		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 	*e.rand = *rng.New(m.state[0])
 	e.versions = max(e.versions, m.state[1])

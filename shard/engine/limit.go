@@ -6,11 +6,11 @@ import (
 )
 
 // Allowance selects the limits under which a request or a round of saga steps runs.
-type Allowance uint8
+type LimitClass uint8
 
 const (
 	// Normal limits the reply to proto-max-reply-len.
-	Normal Allowance = iota
+	Normal LimitClass = iota
 	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure,
 	// so it runs again only as far as it is cheap in memory and time. Ordinary commands never reach these limits.
 	Probation
@@ -29,7 +29,7 @@ const (
 )
 
 // ReplyLimit returns the argument for reply.Writer.Limit. A nil Config has the default limit.
-func (c *Config) ReplyLimit(a Allowance) int {
+func (c *Config) ReplyLimit(a LimitClass) int {
 	switch {
 	case a == Probation:
 		return probationReply
@@ -42,7 +42,7 @@ func (c *Config) ReplyLimit(a Allowance) int {
 }
 
 // Refusal returns the error for a request that exceeds the allowance.
-func (a Allowance) Refusal() reply.Error {
+func (a LimitClass) LimitError() reply.Error {
 	if a == Probation {
 		return reply.ErrNotRetried
 	}
@@ -56,19 +56,19 @@ func (a Allowance) Refusal() reply.Error {
 func (e *Engine) runRead(r *Request) {
 	out := r.Out
 	start, errs := len(out.Buf), out.Errs
-	if r.Allowance == Probation {
-		r.Most = probationElements
+	if r.Limits == Probation {
+		r.MaxElements = probationElements
 	}
-	out.Limit(e.cfg.ReplyLimit(r.Allowance))
+	out.Limit(e.cfg.ReplyLimit(r.Limits))
 	e.run(r)
-	if out.EndLimit() || e.ctx.left && r.Allowance == Probation {
-		out.Buf, out.Errs, e.ctx.left = out.Buf[:start], errs, false
-		out.Error(r.Allowance.Refusal())
+	if out.EndLimit() || e.ctx.abandoned && r.Limits == Probation {
+		out.Buf, out.Errs, e.ctx.abandoned = out.Buf[:start], errs, false
+		out.Error(r.Limits.LimitError())
 	}
 }
 
 // runAlone runs a command that is not part of a saga.
-func (e *Engine) runAlone(r *Request) {
+func (e *Engine) runStandalone(r *Request) {
 	if r.Cmd.Flags&command.ReadOnly != 0 {
 		e.runRead(r)
 	} else {
@@ -97,8 +97,8 @@ const (
 	uncheckedPadding = 4 << 10
 	// Padding may take the node over maxmemory by 1/overshootPart of it, or by minOvershoot bytes if that is more,
 	// because Redis lets the last write exceed the limit and evicts afterwards.
-	overshootPart = 4
-	minOvershoot  = 16 << 20
+	overshootDivisor = 4
+	minOvershoot     = 16 << 20
 )
 
 // MayPad reports whether there is memory to extend a string by n zero bytes, and replies with an error if there is not.
@@ -106,12 +106,12 @@ const (
 // does not know the node's memory use, such as a script's workspace, refuses all large padding under maxmemory.
 func (c *Ctx) MayPad(n int) bool {
 	e, limit := c.engine, c.Cfg.MaxMemory
-	if n <= uncheckedPadding || limit == 0 || c.Cfg.Follows() {
+	if n <= uncheckedPadding || limit == 0 || c.Cfg.HasUpstream() {
 		return true
 	}
 	if e.memory != nil {
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
-		if e.memory.Used()+int64(n) <= limit+max(limit/overshootPart, minOvershoot) {
+		if e.memory.Used()+int64(n) <= limit+max(limit/overshootDivisor, minOvershoot) {
 			return true
 		}
 	}

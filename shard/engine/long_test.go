@@ -39,7 +39,7 @@ func TestLongCommandsLeaveTheLoop(t *testing.T) {
 		was, commands := p.Snapshot(), p.Engine.Commands
 		hits, _ := p.Engine.KS.Lookups()
 		args := strings.Fields(c.line)
-		r := &engine.Request{Key: 1, Out: &reply.Writer{}, Now: p.Now, Most: 50, Slot: slot.Of([]byte(args[1]))}
+		r := &engine.Request{Key: 1, Out: &reply.Writer{}, Now: p.Now, MaxElements: 50, Slot: slot.Of([]byte(args[1]))}
 		for _, w := range args {
 			r.Args = append(r.Args, []byte(w))
 		}
@@ -51,7 +51,7 @@ func TestLongCommandsLeaveTheLoop(t *testing.T) {
 		if now, _ := p.Engine.KS.Lookups(); c.waits && (len(r.Out.Buf) > 0 || p.Snapshot() != was || p.Engine.Commands != commands || now != hits) {
 			t.Errorf("%s has done something before it has left", c.line)
 		}
-		if r.Most = 0; p.Engine.Handle(r) || len(r.Out.Buf) == 0 {
+		if r.MaxElements = 0; p.Engine.Handle(r) || len(r.Out.Buf) == 0 {
 			t.Errorf("%s waits where it may take long", c.line)
 		}
 	}

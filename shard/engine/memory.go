@@ -13,11 +13,11 @@ import (
 //
 // While there is a limit, a shard reports its size at the end of every command. Without one it reports on every tick.
 type Memory struct {
-	limit atomic.Int64 // maxmemory, 0: none
-	grain atomic.Int64 // smaller changes of a shard are not told
+	limit       atomic.Int64 // maxmemory, 0: none
+	granularity atomic.Int64 // smaller changes of a shard are not told
 	// barren tells that no key can be evicted. A shard that has one again takes it back.
-	barren atomic.Bool
-	_      [64]byte
+	nothingToEvict atomic.Bool
+	_              [64]byte
 
 	shards atomic.Int64 // bytes of the shards that this node serves
 	// Replicas is the bytes of this node's replicas of other nodes' shards.
@@ -33,15 +33,15 @@ type Memory struct {
 
 // A shard's share in the node's memory may be off by 1/grainPart of the limit, or by leastGrain bytes.
 const (
-	grainPart  = 1 << 16
-	leastGrain = 64
+	granularityDivisor = 1 << 16
+	minGranularity     = 64
 )
 
 // SetLimit sets maxmemory in bytes, 0: there is none.
 func (m *Memory) SetLimit(limit int64) {
 	m.limit.Store(limit)
-	m.grain.Store(max(limit/grainPart, leastGrain))
-	m.barren.Store(false)
+	m.granularity.Store(max(limit/granularityDivisor, minGranularity))
+	m.nothingToEvict.Store(false)
 }
 
 // Limit returns what SetLimit has set.
@@ -57,26 +57,26 @@ func (m *Memory) Used() int64 { return m.shards.Load() + m.Replicas.Load() }
 func (m *Memory) Freeing() bool { return m.FreeingShards.Load() > 0 || m.FreeingReplicas.Load() > 0 }
 
 // Over tells whether the node has more in use than it may.
-func (m *Memory) Over() bool {
+func (m *Memory) OverLimit() bool {
 	limit := m.limit.Load()
 	return limit > 0 && m.Used() > limit
 }
 
 // Barren tells whether no key could be evicted when somebody looked last, and no shard has got one since.
-func (m *Memory) Barren() bool { return m.barren.Load() }
+func (m *Memory) NothingToEvict() bool { return m.nothingToEvict.Load() }
 
 // Survey begins a look at all shards. If it finds a key that can be evicted, call Found.
-func (m *Memory) Survey() { m.barren.Store(true) }
+func (m *Memory) SetNothingToEvict() { m.nothingToEvict.Store(true) }
 
 // Found tells that there is a key to evict.
-func (m *Memory) Found() { m.barren.Store(false) }
+func (m *Memory) SetEvictable() { m.nothingToEvict.Store(false) }
 
 // weighed is what a shard has told Memory.
-type weighed struct {
-	memory  *Memory // nil: nobody wants to know
-	limited bool    // there is a limit
-	told    int64   // its part of Memory.shards
-	transit int64   // its part of Memory.Transit
+type memoryAccount struct {
+	memory          *Memory // nil: nobody wants to know
+	limited         bool    // there is a limit
+	reportedBytes   int64   // its part of Memory.shards
+	reportedTransit int64   // its part of Memory.Transit
 	// Freeing reports whether the shard is counted in Memory.FreeingShards.
 	Freeing atomic.Bool
 	// Evictable is how many keys may be evicted, as of the last Tick.
@@ -109,32 +109,32 @@ func (e *Engine) publishStats() {
 		keys += e.KS.Len(db)
 	}
 	e.Keys.Store(int64(keys))
-	e.Changed.Store(e.Changes)
-	e.Ran.Store(e.Commands)
+	e.ChangeCount.Store(e.Changes)
+	e.CommandCount.Store(e.Commands)
 	if e.cfg != nil {
 		e.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
 	}
 	if e.memory != nil {
 		e.reportMemory(1)
 		transit := e.transitBytes()
-		e.memory.Transit.Add(transit - e.transit)
-		e.transit = transit
+		e.memory.Transit.Add(transit - e.reportedTransit)
+		e.reportedTransit = transit
 	}
 }
 
 // Weights returns the bytes of the shard that count toward maxmemory, and the same with fragmentation.
-func (e *Engine) MemoryUsage() (used, held int64) {
+func (e *Engine) MemoryUsage() (used, resident int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
 // weigh tells the node's Memory what the shard takes, if that has changed by least bytes.
-func (e *Engine) reportMemory(least int64) {
-	now, freeing := e.KS.Arena.Footprint(), e.KS.Garbage()
+func (e *Engine) reportMemory(minChange int64) {
+	now, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
 	if e.closed {
 		now, freeing = 0, false
 	}
-	if change := now - e.told; change >= least || change <= -least || e.told == 0 && now != 0 {
-		e.told = now
+	if change := now - e.reportedBytes; change >= minChange || change <= -minChange || e.reportedBytes == 0 && now != 0 {
+		e.reportedBytes = now
 		e.memory.shards.Add(change)
 	}
 	if freeing != e.Freeing.Load() {
@@ -144,8 +144,8 @@ func (e *Engine) reportMemory(least int64) {
 			e.memory.FreeingShards.Add(-1)
 		}
 	}
-	if e.limited && e.memory.Barren() && e.KS.Evictable(e.cfg.Policy) > 0 {
-		e.memory.Found()
+	if e.limited && e.memory.NothingToEvict() && e.KS.Evictable(e.cfg.Policy) > 0 {
+		e.memory.SetEvictable()
 	}
 }
 
@@ -171,19 +171,19 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 		return false
 	}
 	e.Evictable.Add(-1)
-	if e.changed(&k); e.feed != nil {
-		e.feed.Gone(&k)
+	if e.keyChanged(&k); e.feed != nil {
+		e.feed.AddRemoval(&k)
 	}
 	if e.cfg.Notify&NotifyEvicted != 0 {
 		e.notify(&k, NotifyEvicted, "evicted")
 	}
-	e.record()
+	e.notifyRecorders()
 	return true
 }
 
 // Free frees some of what was deleted before, and tells whether there was any.
 func (e *Engine) FreeDeleted() bool {
-	if !e.KS.Garbage() {
+	if !e.KS.HasGarbage() {
 		return false
 	}
 	e.KS.Collect(collectPerTick)

@@ -10,7 +10,7 @@ import (
 // together: first their engines, then what these point to, and so on.
 
 // Prefetch begins to load the engine's own fields. The caller need not own the shard.
-func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.tallied.keys) }
+func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.keyCounts.keys) }
 
 // PrefetchTask begins to load what the next task of a saga needs that is so many pointers away from the engine, from 1 to
 // 3. The caller owns the shard, and has prefetched what is nearer.

@@ -15,23 +15,23 @@ type Recorder interface {
 }
 
 // Events are keyspace events that are not published yet.
-type Events []note
+type Events []pendingEvent
 
 // recording has those who follow the shard's changes.
 type recording struct {
-	effects  Effects
-	recorder Recorder                           // nil: nobody wants records
-	changes  *changelog.Shard                   // nil: the node has no log, or it is asleep
-	sleeping *changelog.Shard                   // changes as of WakeLog
-	teller   func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.Tell
-	events   Events                             // of the command that runs, or of changes that are not in the log yet
-	feeding
+	effects        Effects
+	recorder       Recorder                           // nil: nobody wants records
+	changes        *changelog.Shard                   // nil: the node has no log, or it is asleep
+	dormantLog     *changelog.Shard                   // changes as of WakeLog
+	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.Tell
+	events         Events                             // of the command that runs, or of changes that are not in the log yet
+	feedState
 }
 
 func newRecording(o *Options) recording {
 	r := recording{effects: o.Effects, recorder: o.Recorder, changes: o.Changes}
 	if r.changes != nil && r.changes.Log().Asleep() {
-		r.changes, r.sleeping = nil, r.changes
+		r.changes, r.dormantLog = nil, r.changes
 	}
 	return r
 }
@@ -39,9 +39,9 @@ func newRecording(o *Options) recording {
 // WakeLog makes the shard append to the node's log, which was asleep when the shard was made. The log has nothing of what
 // was there before, nor all changes of sagas under way.
 func (e *Engine) WakeLog() {
-	if e.sleeping != nil {
-		e.changes, e.sleeping = e.sleeping, nil
-		e.changes.Join(e.KS, e.epoch)
+	if e.dormantLog != nil {
+		e.changes, e.dormantLog = e.dormantLog, nil
+		e.changes.AttachAtEpoch(e.KS, e.epoch)
 	}
 }
 
@@ -54,12 +54,12 @@ func (r *recording) attach(ks *keyspace.Keyspace) {
 		r.recorder.Follow(ks)
 	}
 	if r.changes != nil {
-		r.changes.Follow(ks)
+		r.changes.Attach(ks)
 	}
 }
 
 // done is called after a command outside of sagas. It makes the reply depend on its changes.
-func (r *recording) done(out *reply.Writer) {
+func (r *recording) finishCommand(out *reply.Writer) {
 	if r.changes != nil || r.feed != nil || len(r.events) > 0 {
 		out.After = max(out.After, r.appendLog())
 	}
@@ -69,13 +69,13 @@ func (r *recording) done(out *reply.Writer) {
 // their events. It returns the record's position, 0 if nothing has changed.
 func (r *recording) appendLog() (at uint64) {
 	if r.changes != nil {
-		at = r.changes.Done()
+		at = r.changes.AppendRecord()
 	}
 	if r.feed != nil {
-		r.feed.Done()
+		r.feed.Flush()
 	}
 	if len(r.events) > 0 {
-		r.Tell(r.events)
+		r.PublishEvents(r.events)
 		clear(r.events)
 		r.events = r.events[:0]
 	}
@@ -84,7 +84,7 @@ func (r *recording) appendLog() (at uint64) {
 
 // TakeEvents removes the events that are not published yet, and appends them to list. The caller publishes them with
 // Tell once it is certain that their changes are not undone, and these are in the log.
-func (r *recording) TakeEvents(list Events) Events {
+func (r *recording) DrainEvents(list Events) Events {
 	if len(r.events) > 0 {
 		list = append(list, r.events...)
 		clear(r.events)
@@ -94,49 +94,49 @@ func (r *recording) TakeEvents(list Events) Events {
 }
 
 // Tell publishes events.
-func (r *recording) Tell(events Events) {
+func (r *recording) PublishEvents(events Events) {
 	for _, n := range events {
 		r.effects.Notify(n.db, n.class, n.event, n.key)
 	}
 }
 
 // id returns the log's identity of the branch's saga.
-func (b *branch) id() changelog.Saga {
-	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, Of: uint64(b.of)}
+func (b *branch) logID() changelog.Saga {
+	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, InheritedFrom: uint64(b.inheritedFrom)}
 }
 
 // beginSaga attributes the changes from now on to the saga that endSaga names.
 func (r *recording) beginSaga() {
 	if r.changes != nil {
-		r.changes.Begin()
+		r.changes.BeginSaga()
 	}
 }
 
 func (r *recording) endSaga(b *branch) {
 	if r.changes != nil {
-		r.changes.End(&b.logged, b.id())
+		r.changes.EndSaga(&b.logged, b.logID())
 	}
 }
 
 // committed is called when a saga has committed.
-func (r *recording) committed(b *branch) {
+func (r *recording) commitBranch(b *branch) {
 	if r.changes != nil {
 		r.changes.Commit(&b.logged)
 	}
 	if r.feed != nil {
-		r.feed.End(b.inFeed(), true)
+		r.feed.EndSaga(b.feedID(), true)
 	}
-	r.Tell(b.notes)
+	r.PublishEvents(b.events)
 }
 
 // undo undoes the changes of a saga by messages.
-func (r *recording) undo(ks *keyspace.Keyspace, b *branch) {
+func (r *recording) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 	r.beginSaga()
 	ks.Rollback(&b.journal)
 	if r.endSaga(b); r.changes != nil {
 		r.changes.Abort(&b.logged)
 	}
 	if r.feed != nil {
-		r.feed.End(b.inFeed(), false)
+		r.feed.EndSaga(b.feedID(), false)
 	}
 }

@@ -12,14 +12,14 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 		return false
 	}
 	ks.Advance(e.KS.Now())
-	from := e.arrived
+	from := e.origin
 	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)
 	e.discard(old)
-	if e.arrived = from; e.cfg != nil {
-		e.KS.SetAging(e.cfg.Aging)
+	if e.origin = from; e.cfg != nil {
+		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
-	e.record()
+	e.notifyRecorders()
 	return true
 }
 
@@ -31,9 +31,9 @@ func (e *Engine) Adopt(ks *keyspace.Keyspace, from changelog.Origin, now int64) 
 	}
 	ks.Advance(now)
 	e.retire(ks)
-	e.arrived.from = from
-	e.resume(now)
+	e.origin.from = from
+	e.rebaseClock(now)
 	if e.cfg != nil {
-		e.KS.SetAging(e.cfg.Aging)
+		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 }

@@ -32,16 +32,16 @@ type SagaRequest struct {
 	Round uint32 // counts the attempt's OrderRun to this participant, from 1 on
 	Proto uint8  // protocol version of the replies
 	// Shares tells that all orders of the saga only read keys, so that they can share locks.
-	Shares bool
-	Mute   bool   // the replies are not needed
-	Work   []Work // on different shards
+	ReadOnly       bool
+	DiscardReplies bool   // the replies are not needed
+	Work           []Work // on different shards
 	// Allowance selects the limit on the replies.
-	Allowance Allowance
+	Limits LimitClass
 	// Prepare, if not empty, asks the participant to prepare: after the round it must neither commit
 	// nor abort before it knows the decision. It has the processes of all participants.
-	Prepare []directory.IncarnationID
+	Participants []directory.IncarnationID
 
-	Ending
+	EndOptions
 	// From, of OrderAsk, OrderYes and OrderNo, is the participant that asks or answers.
 	From directory.IncarnationID
 	// To is the process for which the participant has promised, if its node has taken it over; 0: the node's own.
@@ -49,15 +49,15 @@ type SagaRequest struct {
 }
 
 // Ending tells how an OrderCommit or OrderAbort ends a saga.
-type Ending struct {
+type EndOptions struct {
 	// Quiet, of OrderCommit and OrderAbort, asks for no answer: the saga has only read, or its
 	// coordinator has ended.
-	Quiet bool
+	NoResponse bool
 	// Keep, of OrderCommit, tells that a participant is out of reach, which will ask the others for
 	// the outcome. They remember it until the order comes again without Keep.
-	Keep bool
+	RetainOutcome bool
 	// Again, of OrderAbort, tells that the saga will run again.
-	Again bool
+	WillRetry bool
 }
 
 // OrderKind tells what an Order asks for.
@@ -144,13 +144,13 @@ func ExpectationOf(reply []byte) Expectation {
 }
 
 // own returns a copy that shares no memory with w but strings and waiters.
-func (w *Work) own() Work {
-	own := *w
-	own.Locks, own.Steps = slices.Clone(w.Locks), slices.Clone(w.Steps)
-	for i := range own.Steps {
-		own.Steps[i].Args, own.Steps[i].Each = words.Clone(own.Steps[i].Args), slices.Clone(own.Steps[i].Each)
+func (w *Work) clone() Work {
+	clone := *w
+	clone.Locks, clone.Steps = slices.Clone(w.Locks), slices.Clone(w.Steps)
+	for i := range clone.Steps {
+		clone.Steps[i].Args, clone.Steps[i].Each = words.Clone(clone.Steps[i].Args), slices.Clone(clone.Steps[i].Each)
 	}
-	return own
+	return clone
 }
 
 // Answer is a message to the coordinator of a saga. It is valid during the call that takes it.
@@ -161,7 +161,7 @@ type SagaResponse struct {
 	From    directory.IncarnationID // the participant's
 
 	// Kept, of AnswerCommitted: the participant remembers the outcome until it is told that the saga has ended everywhere.
-	Kept bool
+	OutcomeRetained bool
 
 	// Of AnswerRan.
 	Round uint32
@@ -179,10 +179,10 @@ type SagaResponse struct {
 }
 
 // Own returns a copy that shares no memory with a.
-func (a *SagaResponse) Own() *SagaResponse {
-	own := *a
-	own.Out, own.Ends, own.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)
-	return &own
+func (a *SagaResponse) Clone() *SagaResponse {
+	clone := *a
+	clone.Out, clone.Ends, clone.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)
+	return &clone
 }
 
 // AnswerKind tells what an Answer says.
@@ -230,5 +230,5 @@ const (
 // Coordinators takes answers of shards that are not the result of a task. Answer is called while the
 // shard runs, and must not block or call back.
 type Coordinators interface {
-	Answer(a *SagaResponse)
+	Respond(a *SagaResponse)
 }

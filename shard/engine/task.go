@@ -15,19 +15,19 @@ type Task struct {
 
 	// Of TaskRun.
 	Work
-	Round  uint32 // the participant's number of the round
-	Index  int    // the task's index in the round, for the participant
-	First  bool   // the attempt has done nothing on this shard yet
-	Proto  uint8
-	Shares bool
-	Mute   bool
+	Round          uint32 // the participant's number of the round
+	Index          int    // the task's index in the round, for the participant
+	First          bool   // the attempt has done nothing on this shard yet
+	Proto          uint8
+	ReadOnly       bool
+	DiscardReplies bool
 	// Allowance selects the limit on the replies, which is shared with earlier tasks through Outcome.Budget.
-	Allowance Allowance
+	Limits LimitClass
 	// Done is called, while the shard runs, at the end of a task that was Waiting.
 	Done func(*Task)
 
 	Outcome
-	posted bool // it was sent as a message, so the caller does not see the outcome
+	async bool // it was sent as a message, so the caller does not see the outcome
 }
 
 // Outcome is how a task has ended.
@@ -50,7 +50,7 @@ const (
 	TaskCommit                   // makes the saga's changes final and unlocks its keys
 	TaskAbort                    // undoes the changes and unlocks the keys
 	TaskRetry                    // is TaskAbort for a saga that runs again at once
-	TaskDoubt                    // tells that the saga is in doubt, and nobody should wait for its keys
+	TaskInDoubt                  // tells that the saga is in doubt, and nobody should wait for its keys
 	TaskWithdraw                 // unlocks a key that was offered to a waiter, whose node is out of reach
 )
 
@@ -65,29 +65,29 @@ const (
 	Waiting
 	// Elsewhere: the shard is not on this node, or not under that epoch, or has lost the
 	// changes of the attempt.
-	Elsewhere
+	WrongNode
 	// Doubtful: a saga has locked a key, and its outcome is only known once another node is back.
-	Doubtful
+	InDoubt
 	// TooLarge means that the steps exceeded the task's allowance. The saga must abort.
 	TooLarge
 )
 
 // Post returns a copy with its own memory, which can be carried out later.
-func (t *Task) Post() *Task {
-	own := *t
-	own.Work, own.Out, own.Ends, own.posted = t.own(), nil, nil, true
-	own.Budget = reply.Budget{}
-	return &own
+func (t *Task) CloneForSend() *Task {
+	clone := *t
+	clone.Work, clone.Out, clone.Ends, clone.async = t.clone(), nil, nil, true
+	clone.Budget = reply.Budget{}
+	return &clone
 }
 
 func (t *Task) finish(r TaskResult) {
-	if t.Result = r; t.posted && t.Kind == TaskRun {
+	if t.Result = r; t.async && t.Kind == TaskRun {
 		t.Done(t)
 	}
 }
 
 // wantsAll tells whether the work needs a lock on all keys of the shard.
-func (w *Work) wantsAll() bool {
+func (w *Work) locksAllKeys() bool {
 	for i := range w.Locks {
 		if w.Locks[i].All {
 			return true
@@ -105,13 +105,13 @@ func (w *Work) wantsAll() bool {
 func (w *Work) eachKey(f func(*SagaStep, locks.Key)) {
 	for i := range w.Steps {
 		s := &w.Steps[i]
-		s.locks(func(key locks.Key) { f(s, key) })
+		s.eachLock(func(key locks.Key) { f(s, key) })
 	}
 }
 
 // EachLock calls f with each lock that the work needs. Their names are the work's memory.
 func (w *Work) EachLock(f func(locks.Key)) {
-	if w.wantsAll() {
+	if w.locksAllKeys() {
 		f(locks.Key{All: true})
 		return
 	}

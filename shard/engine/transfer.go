@@ -9,14 +9,14 @@ import (
 )
 
 // arrived tells where the shard's data has come from.
-type arrived struct {
+type dataOrigin struct {
 	from changelog.Origin
 	move uint64
 }
 
 // held tells whether a saga that has changed something, and may still undo it, has locked the key;
 // if k is nil, all keys.
-func (e *Engine) held(k *keyspace.Key) bool {
+func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	if e.locks.Len() == 0 {
 		return false
 	}
@@ -42,7 +42,7 @@ func (e *Engine) releaseLocks(saga SagaID) {
 			var k keyspace.Key
 			e.KS.Key(&k, int(key.DB), []byte(key.Name))
 			for _, w := range e.scans {
-				w.Free(&k)
+				w.KeyUnlocked(&k)
 			}
 		})
 	}
@@ -50,7 +50,7 @@ func (e *Engine) releaseLocks(saga SagaID) {
 }
 
 // sealHeld tells whether the seal has its lock on all keys. Then no saga has locked any.
-func (e *Engine) sealHeld() bool { return e.sealing && e.locks.Waits(sealOwner) == nil }
+func (e *Engine) sealHeld() bool { return e.sealing && e.locks.WaitingFor(sealOwner) == nil }
 
 // retire replaces the shard's data by fresh. Tick frees the old data bit by bit.
 func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(e.replaceKeyspace(fresh)) }
@@ -60,25 +60,25 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 	if !e.closed || len(e.scans) > 0 {
 		return nil
 	}
-	_, _, seed := e.KS.Origin()
-	old := e.replaceKeyspace(e.empty(seed))
+	_, _, seed := e.KS.Params()
+	old := e.replaceKeyspace(e.newEmptyKeyspace(seed))
 	old.Events = nil
 	return old
 }
 
 // replaceData replaces the shard's data by fresh, and returns what it had.
 func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
-	e.mark()
+	e.markCountsDirty()
 	e.breakFeed()
-	e.arrived = arrived{}
-	e.copies.dismiss()
-	e.copies.follow(fresh)
+	e.origin = dataOrigin{}
+	e.tracking.invalidateAll()
+	e.tracking.updateObserver(fresh)
 	old = e.KS
 	fresh.InheritCounters(old)
 	e.KS, e.ctx.KS = fresh, fresh
 	fresh.Events = e
 	e.attach(fresh)
-	fresh.Counted, fresh.BeforeCount, old.BeforeCount = 1<<keyspace.Databases-1, old.BeforeCount, nil
+	fresh.DirtyCounts, fresh.BeforeCountChange, old.BeforeCountChange = 1<<keyspace.Databases-1, old.BeforeCountChange, nil
 	return old
 }
 
@@ -97,7 +97,7 @@ func (e *Engine) collectRetired() (more bool) {
 	}
 	ks := e.retired[0]
 	ks.Collect(collectPerTick)
-	if !ks.Garbage() {
+	if !ks.HasGarbage() {
 		ks.Close()
 		e.retired[0] = nil
 		e.retired = e.retired[1:]

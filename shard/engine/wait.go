@@ -25,7 +25,7 @@ type Waiter struct {
 	Kind  keyspace.Kind // what a key must hold to serve it
 	// Ends tells that the waiter needs its keys: if one is gone, Serve answers with an error, which ends
 	// the wait.
-	Ends bool
+	FailsIfDeleted bool
 	// Probe, if not nil, is a command with the arguments of Serve that answers if a key of that kind suits the
 	// waiter. It is asked before the waiter's saga, or another node, is given the key.
 	Probe *command.Info
@@ -43,9 +43,9 @@ type Waiter struct {
 }
 
 // waitQueue has the waiters of a key in the order of their positions.
-type waitQueue struct{ waiters []waiting }
+type waitQueue struct{ waiters []queuedWaiter }
 
-type waiting struct {
+type queuedWaiter struct {
 	*Waiter
 	position uint64
 }
@@ -65,10 +65,10 @@ func (e *Engine) WaitAt(k *keyspace.Key, w *Waiter, position uint64) {
 		q = &waitQueue{}
 		e.waiting[key] = q
 	}
-	at, _ := slices.BinarySearchFunc(q.waiters, position, func(o waiting, position uint64) int {
+	at, _ := slices.BinarySearchFunc(q.waiters, position, func(o queuedWaiter, position uint64) int {
 		return cmp.Compare(o.position, position)
 	})
-	q.waiters = slices.Insert(q.waiters, at, waiting{w, position})
+	q.waiters = slices.Insert(q.waiters, at, queuedWaiter{w, position})
 }
 
 // RemoveWaiter removes w from the queue of the key, if it is there.
@@ -78,7 +78,7 @@ func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) {
 	if q == nil {
 		return
 	}
-	q.waiters = slices.DeleteFunc(q.waiters, func(o waiting) bool { return o.Waiter == w })
+	q.waiters = slices.DeleteFunc(q.waiters, func(o queuedWaiter) bool { return o.Waiter == w })
 	if len(q.waiters) == 0 {
 		delete(e.waiting, at)
 	}
@@ -112,8 +112,8 @@ func (e *Engine) markReady(k *keyspace.Key) {
 }
 
 // needed tells whether a client waits that needs the key, so that it is to be told of each change.
-func (q *waitQueue) needed() bool {
-	return q != nil && slices.ContainsFunc(q.waiters, func(w waiting) bool { return w.Ends })
+func (q *waitQueue) watchesDeletion() bool {
+	return q != nil && slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.FailsIfDeleted })
 }
 
 // MarkDBReady marks every awaited key of a database as ready: SWAPDB has replaced its keys.
@@ -143,7 +143,7 @@ func (e *Engine) ServeReady() {
 			continue
 		}
 		if b := e.precedingSaga(&k); b != nil {
-			b.behind = append(b.behind, k)
+			b.deferredReady = append(b.deferredReady, k)
 			continue
 		}
 		e.serveKey(&k)
@@ -167,17 +167,17 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	if q == nil {
 		return nil
 	}
-	next := slices.IndexFunc(q.waiters, func(w waiting) bool { return e.branches.live.Get(w.Saga) == nil })
+	next := slices.IndexFunc(q.waiters, func(w queuedWaiter) bool { return e.branches.live.Get(w.Saga) == nil })
 	if next < 0 || q.waiters[next].Saga == 0 {
 		return nil
 	}
 	saga := q.waiters[next].Saga
 	for _, b := range e.branches.live.All() {
-		if len(b.serve) == 0 || first != nil && first.saga < b.saga {
+		if len(b.recheck) == 0 || first != nil && first.saga < b.saga {
 			continue
 		}
-		other := e.waiting[watchKey{b.serve[0].DB, string(b.serve[0].Name)}]
-		if other != nil && slices.ContainsFunc(other.waiters, func(w waiting) bool { return w.Saga == saga }) {
+		other := e.waiting[watchKey{b.recheck[0].DB, string(b.recheck[0].Name)}]
+		if other != nil && slices.ContainsFunc(other.waiters, func(w queuedWaiter) bool { return w.Saga == saga }) {
 			first = b
 		}
 	}
@@ -190,9 +190,9 @@ func (e *Engine) serveKey(k *keyspace.Key) {
 	for i := 0; e.waiting[at] != nil && i < len(e.waiting[at].waiters); {
 		w := e.waiting[at].waiters[i]
 		switch e.serve(k, w) {
-		case served, gone:
+		case served, alreadyClaimed:
 			e.RemoveWaiter(k, w.Waiter)
-		case unsuited:
+		case notServable:
 			i++
 		case handedOver:
 			e.RemoveWaiter(k, w.Waiter)
@@ -201,21 +201,21 @@ func (e *Engine) serveKey(k *keyspace.Key) {
 	}
 }
 
-type serving int
+type serveResult int
 
 const (
-	served     serving = iota
-	gone               // somebody else claimed it
-	unsuited           // the key is absent or of another type
-	handedOver         // the waiter's saga has the key now
+	served         serveResult = iota
+	alreadyClaimed             // somebody else claimed it
+	notServable                // the key is absent or of another type
+	handedOver                 // the waiter's saga has the key now
 )
 
-func (e *Engine) serve(k *keyspace.Key, w waiting) serving {
-	if r := e.KS.Peek(k); !w.Ends && (r == 0 || e.KS.Kind(r) != w.Kind) {
-		return unsuited
+func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
+	if r := e.KS.Peek(k); !w.FailsIfDeleted && (r == 0 || e.KS.Kind(r) != w.Kind) {
+		return notServable
 	}
 	if w.Probe != nil && (w.Remote || w.Handoff != nil) && !e.probe(k, w) {
-		return unsuited
+		return notServable
 	}
 	if w.Remote {
 		return e.offer(k, w)
@@ -229,23 +229,23 @@ func (e *Engine) serve(k *keyspace.Key, w waiting) serving {
 	r := Request{Cmd: w.Serve, DB: int(k.DB), Slot: k.Slot, Key: 1, Args: w.Args(k.Name), Out: &out}
 	events := len(e.events)
 	e.Step(&r, &j)
-	suits := len(out.Buf) > 0 && (out.Errs == 0 || w.Ends)
-	if !suits || !w.Claim() {
+	servable := len(out.Buf) > 0 && (out.Errs == 0 || w.FailsIfDeleted)
+	if !servable || !w.Claim() {
 		e.KS.Rollback(&j)
 		e.events = e.events[:events]
-		if !suits {
-			return unsuited
+		if !servable {
+			return notServable
 		}
-		return gone
+		return alreadyClaimed
 	}
-	e.KS.Forget(&j)
+	e.KS.Commit(&j)
 	e.appendLog()
 	w.Done(out.Buf)
 	return served
 }
 
 // answers tells whether a waiter's Probe answers.
-func (e *Engine) probe(k *keyspace.Key, w waiting) bool {
+func (e *Engine) probe(k *keyspace.Key, w queuedWaiter) bool {
 	var out reply.Writer
 	events := len(e.events)
 	defer func() { e.events = e.events[:events] }()
@@ -255,39 +255,39 @@ func (e *Engine) probe(k *keyspace.Key, w waiting) bool {
 
 // offer locks the key for the saga of a waiter on another node. If that saga, which may
 // wait in several queues, has a key of this shard already, it gets no second one.
-func (e *Engine) offer(k *keyspace.Key, w waiting) serving {
+func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	if e.branches.live.Get(w.Saga) != nil {
-		return unsuited
+		return notServable
 	}
-	b := e.grant(w.Saga, k)
-	b.offer, b.told = &SagaResponse{Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position}, e.stamp()
-	e.tell(b.offer)
-	e.yield(w.Saga, lockOf(k))
+	b := e.grantKey(w.Saga, k)
+	b.offer, b.lastNotified = &SagaResponse{Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position}, e.resendClock()
+	e.notifyCoordinator(b.offer)
+	e.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }
 
 // withdraw gives a key to others that was offered to a waiter. The offer is still repeated: the waiter has left the queue, and
 // would wait for ever. Once it hears of it, its saga locks the key as any other does, and sees what is left.
 func (e *Engine) withdrawOffer(b *branch) {
-	if b.reads { // it was withdrawn before
+	if b.readOnly { // it was withdrawn before
 		return
 	}
-	b.reads = true
+	b.readOnly = true
 	e.branches.writers--
 	e.releaseLocks(b.saga)
-	e.ready = append(append(e.ready, b.serve...), b.behind...)
-	b.serve, b.behind = nil, nil
+	e.ready = append(append(e.ready, b.recheck...), b.deferredReady...)
+	b.recheck, b.deferredReady = nil, nil
 	e.ServeReady()
 }
 
 // handOver locks the key for the waiter's saga.
-func (e *Engine) handOver(k *keyspace.Key, w waiting) serving {
+func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 	if !w.Claim() {
-		return gone
+		return alreadyClaimed
 	}
-	e.grant(w.Saga, k)
+	e.grantKey(w.Saga, k)
 	w.Handoff(int(k.DB), k.Name, w.position)
-	e.yield(w.Saga, lockOf(k))
+	e.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }
 

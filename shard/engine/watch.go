@@ -17,7 +17,7 @@ type watchEntry struct {
 
 // Watch adds a watcher to a key. It returns the key's version, for Unchanged.
 func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
-	e.KS.Hiding = false
+	e.KS.HideExpired = false
 	e.KS.Peek(k) // removes an expired key now, so that this is no change later
 	at := watchKey{k.DB, string(k.Name)}
 	entry := e.watched[at]
@@ -31,14 +31,14 @@ func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
 	e.versions++
 	if e.KS.Journaling() {
 		key := keyspace.Key{DB: k.DB, Name: []byte(at.name)}
-		e.KS.Undo(func() { e.Unwatch(&key) })
+		e.KS.AddUndo(func() { e.Unwatch(&key) })
 	}
 	return e.versions
 }
 
 // Unchanged tells whether the key has not changed since that version.
 func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
-	e.KS.Hiding = false
+	e.KS.HideExpired = false
 	e.KS.Peek(k) // expiry between WATCH and EXEC is a change
 	entry := e.watched[watchKey{k.DB, string(k.Name)}]
 	return entry != nil && entry.changed < version
@@ -60,7 +60,7 @@ func (e *Engine) Watched() int { return len(e.watched) }
 func (e *Engine) touchWatched(k *keyspace.Key) {
 	if entry := e.watched[watchKey{k.DB, string(k.Name)}]; entry != nil {
 		if was := entry.changed; e.KS.Journaling() {
-			e.KS.Undo(func() { entry.changed = was })
+			e.KS.AddUndo(func() { entry.changed = was })
 		}
 		e.versions++
 		entry.changed = e.versions

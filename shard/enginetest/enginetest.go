@@ -92,10 +92,10 @@ func (h *Harness) Do(line string) string {
 }
 
 // DoArgs is Do with the words given.
-func (h *Harness) DoArgs(words ...string) string {
+func (h *Harness) DoArgs(strs ...string) string {
 	h.t.Helper()
-	args := make([][]byte, len(words))
-	for i, w := range words {
+	args := make([][]byte, len(strs))
+	for i, w := range strs {
 		args[i] = []byte(w)
 	}
 	return strings.TrimSuffix(strings.ReplaceAll(string(h.Raw(args)), "\r\n", " "), " ")
@@ -113,7 +113,7 @@ func (h *Harness) Expect(line, want string) {
 // not these, and forgets them.
 func (h *Harness) ExpectEvents(want ...string) {
 	h.t.Helper()
-	h.Engine.Settle()
+	h.Engine.Flush()
 	if !slices.Equal(h.Events, want) {
 		h.t.Errorf("events\n got %q\nwant %q", h.Events, want)
 	}
@@ -131,7 +131,7 @@ func (h *Harness) Raw(args [][]byte) []byte {
 		return h.out.Buf
 	}
 	r := &h.request
-	*r = engine.Request{Cmd: info, DB: h.DB, Key: h.keyAt(info, args), Args: args, Out: &h.out, Now: h.Now}
+	*r = engine.Request{Cmd: info, DB: h.DB, Key: h.keyIndex(info, args), Args: args, Out: &h.out, Now: h.Now}
 	if r.Key > 0 {
 		r.Slot = slot.Of(args[r.Key])
 	}
@@ -188,7 +188,7 @@ func (h *Harness) resolve(args [][]byte) (*command.Info, reply.Error) {
 }
 
 // keyAt returns where the command's key stands among args, 0 if it has none.
-func (h *Harness) keyAt(info *command.Info, args [][]byte) int {
+func (h *Harness) keyIndex(info *command.Info, args [][]byte) int {
 	if info.KeyPos > 0 {
 		return info.KeyPos
 	}

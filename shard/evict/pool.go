@@ -36,7 +36,7 @@ func (p *Pool) Offer(c Candidate) {
 		at--
 		copy(p.list[:at], p.list[1:at+1])
 	}
-	if cap(spare) > keptName {
+	if cap(spare) > maxReusedNameBytes {
 		spare = nil
 	}
 	c.Name = append(spare[:0], c.Name...)
@@ -44,10 +44,10 @@ func (p *Pool) Offer(c Candidate) {
 }
 
 // keptName is how much memory for a name is kept, in bytes.
-const keptName = 1 << 10
+const maxReusedNameBytes = 1 << 10
 
 // Best removes the best candidate and returns it; false: there is none. It is valid until the next Offer.
-func (p *Pool) Best() (c *Candidate, ok bool) {
+func (p *Pool) PopBest() (c *Candidate, ok bool) {
 	if p.n == 0 {
 		return nil, false
 	}

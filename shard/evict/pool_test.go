@@ -16,7 +16,7 @@ func TestPoolKeepsTheBest(t *testing.T) {
 		var want []uint64
 		for i, score := range rapid.SliceOfN(rapid.Uint64Range(0, 40), 0, 200).Draw(t, "scores") {
 			if score > 35 {
-				c, ok := p.Best()
+				c, ok := p.PopBest()
 				if ok != (len(want) > 0) {
 					t.Fatalf("%d: there is one: %v, want %v", i, ok, want)
 				}

@@ -17,19 +17,19 @@ import (
 //
 // Numbers are little endian. A command's number tells its order among the commands of its node.
 const (
-	entryHead   = 29
-	commandHead = 16
-	flagAt      = 4
+	entryHeaderSize   = 29
+	commandHeaderSize = 16
+	flagOffset        = 4
 )
 
 // kind tells what an entry says.
-type kind byte
+type entryKind byte
 
 const (
-	changes   kind = iota // the commands of a client's command or of an inline transaction
-	part                  // commands of a saga that may still abort; there are none if it has only read
-	committed             // the saga has committed on a shard
-	aborted               // it has aborted on a shard
+	entryChanges   entryKind = iota // the commands of a client's command or of an inline transaction
+	entrySagaPart                   // commands of a saga that may still abort; there are none if it has only read
+	entryCommitted                  // the saga has committed on a shard
+	entryAborted                    // it has aborted on a shard
 )
 
 // Saga is one attempt of a saga.
@@ -41,15 +41,15 @@ type Flag byte
 const (
 	Plain Flag = iota
 	// Joins marks a command that takes any number of keys, so that several in a row become one.
-	Joins
+	Mergeable
 	// Whole marks a command about whole databases. Every shard reports it, and the replica gets it once.
-	Whole
+	AllShards
 	removal // of a key that has expired or was evicted, which alone needs no MULTI
 	undone  // the command does not count
 )
 
 type entry struct {
-	kind     kind
+	kind     entryKind
 	saga     Saga
 	commands []command
 	time     int64
@@ -68,8 +68,8 @@ type command struct {
 
 var errMalformed = errors.New("a node has sent a malformed feed")
 
-func appendEntry(dst []byte, k kind, id Saga, now int64, commands []byte) []byte {
-	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(entryHead+len(commands))), byte(k))
+func appendEntry(dst []byte, k entryKind, id Saga, now int64, commands []byte) []byte {
+	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(entryHeaderSize+len(commands))), byte(k))
 	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, id.ID), id.Attempt)
 	return append(binary.LittleEndian.AppendUint64(dst, uint64(now)), commands...)
 }
@@ -95,12 +95,12 @@ func AppendCommand(dst []byte, name string, args ...[]byte) []byte {
 }
 
 // cut splits off the entry or command that b begins with, whose head has so many bytes.
-func cut(b []byte, head int) (first, rest []byte, err error) {
-	if len(b) < head {
+func splitRecord(b []byte, headerSize int) (first, rest []byte, err error) {
+	if len(b) < headerSize {
 		return nil, nil, errMalformed
 	}
 	n := int(binary.LittleEndian.Uint32(b))
-	if n < head || n > len(b) {
+	if n < headerSize || n > len(b) {
 		return nil, nil, errMalformed
 	}
 	return b[:n], b[n:], nil
@@ -108,20 +108,20 @@ func cut(b []byte, head int) (first, rest []byte, err error) {
 
 // parseEntry reads the first entry of a node's feed. The entry refers to b.
 func parseEntry(b []byte, node int) (e entry, rest []byte, err error) {
-	if b, rest, err = cut(b, entryHead); err != nil || kind(b[4]) > aborted {
+	if b, rest, err = splitRecord(b, entryHeaderSize); err != nil || entryKind(b[4]) > entryAborted {
 		return e, nil, errMalformed
 	}
-	e.kind, e.saga = kind(b[4]), Saga{binary.LittleEndian.Uint64(b[5:]), binary.LittleEndian.Uint64(b[13:])}
+	e.kind, e.saga = entryKind(b[4]), Saga{binary.LittleEndian.Uint64(b[5:]), binary.LittleEndian.Uint64(b[13:])}
 	e.time, e.size = int64(binary.LittleEndian.Uint64(b[21:])), len(b)
-	for b = b[entryHead:]; len(b) > 0; {
+	for b = b[entryHeaderSize:]; len(b) > 0; {
 		var c []byte
-		if c, b, err = cut(b, commandHead); err != nil {
+		if c, b, err = splitRecord(b, commandHeaderSize); err != nil {
 			return e, nil, err
 		}
-		if flag := Flag(c[flagAt]); flag != undone {
+		if flag := Flag(c[flagOffset]); flag != undone {
 			e.commands = append(e.commands, command{
 				flag: flag, db: c[5], shard: int(binary.LittleEndian.Uint16(c[6:])), node: node,
-				number: binary.LittleEndian.Uint64(c[8:]), text: c[commandHead:],
+				number: binary.LittleEndian.Uint64(c[8:]), text: c[commandHeaderSize:],
 			})
 		}
 	}

@@ -18,23 +18,23 @@ type Feed struct {
 	// Now returns the node's time in Unix nanoseconds. It must be set before use.
 	Now func() int64
 
-	wanted  atomic.Bool
-	numbers atomic.Uint64 // of commands
+	active     atomic.Bool
+	lastNumber atomic.Uint64 // of commands
 
 	mu      sync.Mutex
 	readers []*Reader
 }
 
 // Wanted tells whether the feed has a reader.
-func (f *Feed) Wanted() bool { return f.wanted.Load() }
+func (f *Feed) Active() bool { return f.active.Load() }
 
 // Tell adds a command that is about no key, such as PUBLISH.
-func (f *Feed) Tell(db int, name string, args ...[]byte) {
+func (f *Feed) AddKeyless(db int, name string, args ...[]byte) {
 	c := command{db: uint8(db)}
-	f.add(changes, Saga{}, c.append(nil, name, args))
+	f.add(entryChanges, Saga{}, c.append(nil, name, args))
 }
 
-func (f *Feed) add(k kind, id Saga, commands []byte) {
+func (f *Feed) add(k entryKind, id Saga, commands []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range f.readers {
@@ -49,11 +49,11 @@ func (f *Feed) add(k kind, id Saga, commands []byte) {
 }
 
 // Break makes all present readers fail.
-func (f *Feed) Break(why error) {
+func (f *Feed) Break(cause error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range f.readers {
-		r.unread, r.err = nil, cmp.Or(r.err, why)
+		r.unread, r.err = nil, cmp.Or(r.err, cause)
 	}
 }
 
@@ -65,17 +65,17 @@ type Reader struct {
 }
 
 // Read returns a reader of all entries from now on. Close must follow.
-func (f *Feed) Read() *Reader {
+func (f *Feed) NewReader() *Reader {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r := &Reader{feed: f}
 	f.readers = append(f.readers, r)
-	f.wanted.Store(true)
+	f.active.Store(true)
 	return r
 }
 
 // Take returns all entries since the last call, or why the feed has broken.
-func (r *Reader) Take() (entries []byte, err error) {
+func (r *Reader) Drain() (entries []byte, err error) {
 	r.feed.mu.Lock()
 	defer r.feed.mu.Unlock()
 	entries, r.unread = r.unread, nil
@@ -88,5 +88,5 @@ func (r *Reader) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.readers = slices.DeleteFunc(f.readers, func(o *Reader) bool { return o == r })
-	f.wanted.Store(len(f.readers) > 0)
+	f.active.Store(len(f.readers) > 0)
 }

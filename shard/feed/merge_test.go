@@ -43,16 +43,16 @@ func (w *world) saga(number int, nodes []int, commits bool) (steps []func()) {
 	for _, n := range nodes {
 		steps = append(steps, func() {
 			w.after[name] = append(w.after[name], w.ended[n]...)
-			w.shards[n].Begin()
+			w.shards[n].BeginSagaTask()
 			w.shards[n].Add(Plain, 0, name)
-			if w.shards[n].Ran(id, false); w.skew == 0 && n == nodes[len(nodes)-1] {
+			if w.shards[n].EndSagaTask(id, false); w.skew == 0 && n == nodes[len(nodes)-1] {
 				w.after[name], w.answered = append(w.after[name], w.answered...), append(w.answered, name)
 			}
 		})
 	}
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			if w.shards[n].End(id, commits); commits {
+			if w.shards[n].EndSaga(id, commits); commits {
 				w.ended[n], w.parts[name] = append(w.ended[n], name), len(nodes)
 			}
 		})
@@ -65,7 +65,7 @@ func newWorld(t *testing.T, nodes int) *world {
 	for i := range nodes {
 		f, ks := &Feed{Now: func() int64 { w.now++; return w.now + int64(i)*w.skew }}, keyspace.New(0, slot.Count, 1)
 		t.Cleanup(ks.Close)
-		w.readers, w.shards = append(w.readers, f.Read()), append(w.shards, f.Shard(i, ks))
+		w.readers, w.shards = append(w.readers, f.NewReader()), append(w.shards, f.Shard(i, ks))
 	}
 	return w
 }
@@ -92,7 +92,7 @@ func TestMerge(t *testing.T) {
 						running = slices.Delete(running, i, i+1)
 					}
 				}
-				feeds[n], _ = w.readers[n].Take()
+				feeds[n], _ = w.readers[n].Drain()
 			}
 			more, err := m.Round(feeds)
 			if err != nil {
@@ -113,7 +113,7 @@ func TestMerge(t *testing.T) {
 			}
 			delete(w.parts, name)
 		}
-		if len(w.parts)+len(m.sagas) > 0 || m.Settled() != m.round {
+		if len(w.parts)+len(m.sagas) > 0 || m.CompletedRounds() != m.round {
 			t.Fatalf("seed %d: %v are missing, %v pending", seed, w.parts, m.sagas)
 		}
 	}
@@ -122,9 +122,9 @@ func TestMerge(t *testing.T) {
 func TestWhatCannotBeToldBreaksTheStream(t *testing.T) {
 	w := newWorld(t, 1)
 	s := w.shards[0]
-	s.Add(Whole, 0, "FLUSHALL")
-	s.Done()
-	entries, _ := w.readers[0].Take()
+	s.Add(AllShards, 0, "FLUSHALL")
+	s.Flush()
+	entries, _ := w.readers[0].Drain()
 	m := NewMerger(1, 2)
 	_, _ = m.Round([][]byte{entries})
 	if _, err := m.Round(nil); err != errSomeShards {
@@ -133,8 +133,8 @@ func TestWhatCannotBeToldBreaksTheStream(t *testing.T) {
 	var k keyspace.Key
 	s.ks.Key(&k, 0, []byte("k"))
 	s.ks.PutString(&k, 0, keyspace.Raw, 1, 0)
-	s.Done()
-	if _, err := w.readers[0].Take(); err != ErrUntold {
+	s.Flush()
+	if _, err := w.readers[0].Drain(); err != ErrUnpropagated {
 		t.Errorf("a change without a command: %v", err)
 	}
 }

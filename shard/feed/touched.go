@@ -29,17 +29,17 @@ func (t *Touched) Key(k *keyspace.Key) {
 		return
 	}
 	if n := len(t.Keys); n == 0 || t.Keys[n-1].DB != k.DB || !bytes.Equal(t.Keys[n-1].Name, k.Name) {
-		own := *k
-		own.Name = bytes.Clone(k.Name)
-		t.Keys = append(t.Keys, own)
+		clone := *k
+		clone.Name = bytes.Clone(k.Name)
+		t.Keys = append(t.Keys, clone)
 	}
 }
 
 // Part implements keyspace.Observer.
-func (t *Touched) Part(k *keyspace.Key, of keyspace.Parted, name []byte) {
+func (t *Touched) Part(k *keyspace.Key, of keyspace.OrderedObject, name []byte) {
 	if t.Key(k); t.Detailed {
-		_, was := of.Part(name)
-		t.Parts = append(t.Parts, Part{bytes.Clone(name), !was})
+		_, existed := of.Part(name)
+		t.Parts = append(t.Parts, Part{bytes.Clone(name), !existed})
 	}
 }
 
@@ -65,13 +65,13 @@ func (t *Touched) Expiry(k *keyspace.Key) { t.Key(k) }
 func (t *Touched) Bytes(k *keyspace.Key, _, _ int) { t.Key(k) }
 
 // Element implements keyspace.Observer.
-func (t *Touched) Element(k *keyspace.Key, _ keyspace.Tabled, _ uint64, _ []byte) { t.Key(k) }
+func (t *Touched) Element(k *keyspace.Key, _ keyspace.TableObject, _ uint64, _ []byte) { t.Key(k) }
 
 // Inserted implements keyspace.Observer.
-func (t *Touched) Inserted(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { t.Key(k) }
+func (t *Touched) Inserted(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) { t.Key(k) }
 
 // Removed implements keyspace.Observer.
-func (t *Touched) Removed(k *keyspace.Key, _ keyspace.Sequenced, _, _ int) { t.Key(k) }
+func (t *Touched) Removed(k *keyspace.Key, _ keyspace.ListObject, _, _ int) { t.Key(k) }
 
 // Replaced implements keyspace.Observer.
-func (t *Touched) Replaced(k *keyspace.Key, _ keyspace.Sequenced, _ int, _ []byte) { t.Key(k) }
+func (t *Touched) Replaced(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) { t.Key(k) }

@@ -21,15 +21,15 @@ type writer struct {
 }
 
 func (w *writer) transaction(list []command) {
-	if list = join(w.order(list)); len(list) == 0 {
+	if list = mergeCommands(w.sortCommands(list)); len(list) == 0 {
 		return
 	}
 	multi := len(list) > 1 && slices.ContainsFunc(list, func(c command) bool { return c.flag != removal })
-	if w.use(list[0].db); multi {
+	if w.selectDB(list[0].db); multi {
 		w.stream = AppendCommand(w.stream, "MULTI")
 	}
 	for i := range list {
-		w.use(list[i].db)
+		w.selectDB(list[i].db)
 		w.stream = append(w.stream, list[i].text...)
 	}
 	if multi {
@@ -37,7 +37,7 @@ func (w *writer) transaction(list []command) {
 	}
 }
 
-func (w *writer) use(db uint8) {
+func (w *writer) selectDB(db uint8) {
 	if w.db != int(db) {
 		w.db, w.stream = int(db), AppendCommand(w.stream, "SELECT", num.AppendInt(nil, int64(db)))
 	}
@@ -45,22 +45,22 @@ func (w *writer) use(db uint8) {
 
 // order sorts the commands of a transaction, and keeps one of each command about whole databases. Those divide the
 // transaction into phases. Within a phase, commands of different nodes are on different keys, so their order has no effect.
-func (w *writer) order(list []command) []command {
-	if slices.ContainsFunc(list, func(c command) bool { return c.flag == Whole }) {
-		wholes := map[int]int{} // by shard
+func (w *writer) sortCommands(list []command) []command {
+	if slices.ContainsFunc(list, func(c command) bool { return c.flag == AllShards }) {
+		counts := map[int]int{} // by shard
 		for i := range list {
 			c := &list[i]
-			if c.phase = 2 * wholes[c.shard]; c.flag == Whole {
+			if c.phase = 2 * counts[c.shard]; c.flag == AllShards {
 				c.phase++
-				wholes[c.shard]++
+				counts[c.shard]++
 			}
 		}
 		for shard := range w.shards {
-			if wholes[shard] != wholes[0] {
+			if counts[shard] != counts[0] {
 				w.err = errSomeShards
 			}
 		}
-		list = slices.DeleteFunc(list, func(c command) bool { return c.flag == Whole && c.shard != 0 })
+		list = slices.DeleteFunc(list, func(c command) bool { return c.flag == AllShards && c.shard != 0 })
 	}
 	slices.SortFunc(list, func(a, b command) int {
 		return cmp.Or(a.phase-b.phase, a.node-b.node, cmp.Compare(a.number, b.number))
@@ -69,17 +69,17 @@ func (w *writer) order(list []command) []command {
 }
 
 // maxJoined is how many commands become one at most.
-const maxJoined = 1 << 16
+const maxMerged = 1 << 16
 
 // join makes one command of those in a row that are steps of one, as MSET and DEL have a step for each key.
-func join(list []command) []command {
-	joined := list[:0]
+func mergeCommands(list []command) []command {
+	merged := list[:0]
 	for len(list) > 0 {
 		c, n := list[0], 1
-		if c.flag == Joins && len(list) > 1 {
+		if c.flag == Mergeable && len(list) > 1 {
 			name, count, _ := split(c.text)
 			var all []byte
-			for n = 0; n < min(len(list), maxJoined) && list[n].flag == Joins && list[n].db == c.db; n++ {
+			for n = 0; n < min(len(list), maxMerged) && list[n].flag == Mergeable && list[n].db == c.db; n++ {
 				next, _, args := split(list[n].text)
 				if !bytes.Equal(next, name) {
 					break
@@ -91,9 +91,9 @@ func join(list []command) []command {
 			w.Bulk(name)
 			c.text = append(w.Buf, all...)
 		}
-		joined, list = append(joined, c), list[n:]
+		merged, list = append(merged, c), list[n:]
 	}
-	return joined
+	return merged
 }
 
 // split returns the name of a command, the number of its arguments, and these in RESP.

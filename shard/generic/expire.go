@@ -154,7 +154,7 @@ func setExpiry(c *engine.Ctx, base, unit int64) {
 	}
 	when = when*unit + base
 	r := c.Find()
-	if r == 0 || !conditions.hold(c.KS.Expiry(r), when) {
+	if r == 0 || !conditions.allow(c.KS.Expiry(r), when) {
 		c.Out.Int(0)
 		return
 	}
@@ -171,13 +171,13 @@ func setExpiry(c *engine.Ctx, base, unit int64) {
 func parseConditions(c *engine.Ctx) (o expireConditions, ok bool) {
 	for i := 3; i < len(c.Args); i++ {
 		switch {
-		case c.Is(i, "NX"):
+		case c.ArgIs(i, "NX"):
 			o.nx = true
-		case c.Is(i, "XX"):
+		case c.ArgIs(i, "XX"):
 			o.xx = true
-		case c.Is(i, "GT"):
+		case c.ArgIs(i, "GT"):
 			o.gt = true
-		case c.Is(i, "LT"):
+		case c.ArgIs(i, "LT"):
 			o.lt = true
 		default:
 			c.Out.Error(unsupported(c.Args[i]))
@@ -197,13 +197,13 @@ func parseConditions(c *engine.Ctx) (o expireConditions, ok bool) {
 
 // hold tells whether a key that expires at present, 0 for never, may get the
 // expiry when. Never is later than any time.
-func (o *expireConditions) hold(present, when int64) bool {
+func (o *expireConditions) allow(current, when int64) bool {
 	switch {
-	case o.nx && present != 0, o.xx && present == 0:
+	case o.nx && current != 0, o.xx && current == 0:
 		return false
-	case o.gt && (present == 0 || when <= present):
+	case o.gt && (current == 0 || when <= current):
 		return false
-	case o.lt && present != 0 && when >= present:
+	case o.lt && current != 0 && when >= current:
 		return false
 	}
 	return true

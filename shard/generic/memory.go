@@ -63,7 +63,7 @@ var memoryUsageSpec = command.Spec{
 // what they take.
 func memoryUsage(c *engine.Ctx) {
 	for i := 3; i < len(c.Args); i += 2 {
-		if !c.Is(i, "SAMPLES") || i+1 == len(c.Args) {
+		if !c.ArgIs(i, "SAMPLES") || i+1 == len(c.Args) {
 			c.Out.Error(reply.ErrSyntax)
 			return
 		}
@@ -76,7 +76,7 @@ func memoryUsage(c *engine.Ctx) {
 			return
 		}
 	}
-	r, ok := look(c)
+	r, ok := peekOrNull(c)
 	if !ok {
 		return
 	}

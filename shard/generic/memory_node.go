@@ -17,7 +17,7 @@ var (
 func memoryNodeSpec(name string, number uint16, summary string, tips ...string) command.Spec {
 	flags := command.Flag(0)
 	if slices.Contains(tips, "nondeterministic_output") {
-		flags = command.Varies
+		flags = command.Nondeterministic
 	}
 	return command.Spec{
 		Flags: flags,

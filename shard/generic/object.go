@@ -34,7 +34,7 @@ var objectEncodingSpec = command.Spec{
 	Summary:    "How a value is stored",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
 		{Access: command.RO, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -54,7 +54,7 @@ var objectFreqSpec = command.Spec{
 	Summary:    "How often a key was used of late, as the LFU counter has it",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
 		{Access: command.RO, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -74,7 +74,7 @@ var objectIdletimeSpec = command.Spec{
 	Summary:    "Seconds since a key was last used",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
 		{Access: command.RO, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -94,7 +94,7 @@ var objectRefcountSpec = command.Spec{
 	Summary:    "How many references a value has",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
 		{Access: command.RO, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -122,10 +122,10 @@ var ObjectHelpSpec = command.Spec{
 }
 
 const (
-	errLFU   reply.Error = "ERR An LFU maxmemory policy is selected, idle time not tracked. " + switching
-	errNoLFU reply.Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " + switching
+	errLFU   reply.Error = "ERR An LFU maxmemory policy is selected, idle time not tracked. " + policySwitchNote
+	errNoLFU reply.Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " + policySwitchNote
 
-	switching = "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+	policySwitchNote = "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 )
 
 // maxEmbedded is the longest string that Redis puts into one block with its
@@ -134,7 +134,7 @@ const maxEmbedded = 44
 
 // look returns the key's record without counting an access, or replies that
 // there is none.
-func look(c *engine.Ctx) (r data.Ref, ok bool) {
+func peekOrNull(c *engine.Ctx) (r data.Ref, ok bool) {
 	if r = c.KS.Peek(&c.Key); r == 0 {
 		c.Out.Null()
 	}
@@ -142,7 +142,7 @@ func look(c *engine.Ctx) (r data.Ref, ok bool) {
 }
 
 func objectEncoding(c *engine.Ctx) {
-	if r, ok := look(c); ok {
+	if r, ok := peekOrNull(c); ok {
 		c.Out.BulkString(Encoding(c, r))
 	}
 }
@@ -161,7 +161,7 @@ func Encoding(c *engine.Ctx, r data.Ref) string {
 }
 
 func objectIdletime(c *engine.Ctx) {
-	r, ok := look(c)
+	r, ok := peekOrNull(c)
 	switch {
 	case !ok:
 	case c.Cfg.LFU:
@@ -172,7 +172,7 @@ func objectIdletime(c *engine.Ctx) {
 }
 
 func objectFreq(c *engine.Ctx) {
-	r, ok := look(c)
+	r, ok := peekOrNull(c)
 	switch {
 	case !ok:
 	case !c.Cfg.LFU:
@@ -190,14 +190,14 @@ const (
 )
 
 func objectRefcount(c *engine.Ctx) {
-	if r, ok := look(c); ok {
+	if r, ok := peekOrNull(c); ok {
 		c.Out.Int(Refcount(c, r))
 	}
 }
 
 // Refcount returns what OBJECT REFCOUNT says of a key's record.
 func Refcount(c *engine.Ctx, r data.Ref) int64 {
-	if shares := c.Cfg.MaxMemory == 0 || !c.Cfg.Policy.Clocked(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
+	if shares := c.Cfg.MaxMemory == 0 || !c.Cfg.Policy.UsesAccessClock(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
 		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {
 			return sharedRefcount
 		}

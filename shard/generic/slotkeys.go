@@ -18,11 +18,11 @@ const (
 var stepSlotLenSpec = shardStep(303, SlotLenName, 2, command.ReadOnly|command.Fast)
 
 func stepSlotLen(c *engine.Ctx) {
-	in, ok := c.Int(1)
+	slotNum, ok := c.Int(1)
 	if !ok {
 		return
 	}
-	c.Out.Int(int64(c.KS.SlotLen(int(c.Key.DB), uint16(in))))
+	c.Out.Int(int64(c.KS.SlotLen(int(c.Key.DB), uint16(slotNum))))
 }
 
 // ~slotkeys <slot> <count> replies with the names of up to count keys that the
@@ -35,14 +35,14 @@ func stepSlotKeys(c *engine.Ctx) {
 	if !okSlot || !okCount {
 		return
 	}
-	in, db := uint16(n), int(c.Key.DB)
-	left := int(min(count, int64(c.KS.SlotLen(db, in))))
+	slotNum, db := uint16(n), int(c.Key.DB)
+	left := int(min(count, int64(c.KS.SlotLen(db, slotNum))))
 	var found []data.Ref
-	pos, end := uint64(in)<<data.ScanBits, uint64(in+1)<<data.ScanBits
+	pos, end := uint64(slotNum)<<data.ScanBits, uint64(slotNum+1)<<data.ScanBits
 	for pos < end && len(found) < left {
 		// A scan may end among the keys of the slots that follow.
 		pos = c.KS.Scan(db, pos, left-len(found), func(r data.Ref) {
-			if len(found) < left && slot.Of(c.KS.Arena.Key(r)) == in {
+			if len(found) < left && slot.Of(c.KS.Arena.Key(r)) == slotNum {
 				found = append(found, r)
 			}
 		})

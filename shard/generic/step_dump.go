@@ -15,11 +15,11 @@ import (
 const DumpHeader = 16
 
 // dumpPart is about how many bytes of a large value one step replies with. That takes a shard about a millisecond.
-const dumpPart = 128 << 10
+const dumpChunkBytes = 128 << 10
 
 // ~dump <key> <place> replies with the part of the key's value that begins there, 0 at first, as RDB files have it;
 // null if there is no key. The caller keeps the key locked until it has all parts.
-var stepDumpSpec = keyStep(320, "~dump", 3, command.ReadOnly|command.Varies, command.RO|command.Access)
+var stepDumpSpec = keyStep(320, "~dump", 3, command.ReadOnly|command.Nondeterministic, command.RO|command.Access)
 
 func stepDump(c *engine.Ctx) {
 	r := c.Find()
@@ -27,19 +27,19 @@ func stepDump(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	place, _ := num.ParseInt(c.Args[2]) // the program's
+	cursor, _ := num.ParseInt(c.Args[2]) // the program's
 	var e rdb.Encoder
-	var rest *rdb.Rest
+	var rest *rdb.Cursor
 	part := make([]byte, DumpHeader, DumpHeader+64)
-	if place == 0 {
+	if cursor == 0 {
 		part, rest = e.Value(part, c.KS, r)
 	} else {
-		rest = rdb.Resume(c.KS, r, uint64(place-1))
+		rest = rdb.Resume(c.KS, r, uint64(cursor-1))
 	}
 	if rest != nil {
 		var more bool
-		if part, more = e.More(part, rest, dumpPart); more {
-			binary.LittleEndian.PutUint64(part, rest.At()+1)
+		if part, more = e.More(part, rest, dumpChunkBytes); more {
+			binary.LittleEndian.PutUint64(part, rest.Position()+1)
 		}
 	}
 	if at := c.KS.Expiry(r); at != 0 {
@@ -66,16 +66,16 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	if ttl, _ := num.ParseInt(c.Args[3]); ttl > 0 {
 		c.KS.SetExpiry(&c.Key, c.KS.Peek(&c.Key), c.KS.Now()+ttl)
 	}
-	use, _ := num.ParseInt(c.Args[4])
-	clock := keyspace.IdleClock(c.KS.Now(), max(use, 0))
+	access, _ := num.ParseInt(c.Args[4])
+	clock := keyspace.IdleClock(c.KS.Now(), max(access, 0))
 	if c.Cfg.LFU {
-		if use < 0 {
-			use = keyspace.NewFrequency
+		if access < 0 {
+			access = keyspace.NewFrequency
 		}
-		clock = keyspace.FrequencyClock(c.KS.Now(), uint8(use))
+		clock = keyspace.FrequencyClock(c.KS.Now(), uint8(access))
 	}
 	if r := c.KS.Peek(&c.Key); r != 0 {
 		c.KS.Arena.SetClock(r, clock)
 	}
-	arrived(c, c.Key, "restore")
+	notifyStored(c, c.Key, "restore")
 }

@@ -24,7 +24,7 @@ func stepImage(c *engine.Ctx) {
 	switch r := c.Find(); {
 	case r == 0:
 		c.Out.Null()
-	case len(c.Args) > 3 && !withinReach(c, r):
+	case len(c.Args) > 3 && !withinImageLimits(c, r):
 		c.Out.Int(0)
 	default:
 		end := c.KS.Expiry(r)
@@ -42,9 +42,9 @@ func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(i
 func SetImageExpiry(image []byte, at int64) { binary.LittleEndian.PutUint64(image, uint64(at)) }
 
 // withinReach tells whether a key is as small, and lives as long, as was asked for.
-func withinReach(c *engine.Ctx, r data.Ref) bool {
-	most, _ := num.ParseInt(c.Args[2]) // both are a program's
-	life, _ := num.ParseInt(c.Args[3])
+func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
+	limit, _ := num.ParseInt(c.Args[2]) // both are a program's
+	minTTL, _ := num.ParseInt(c.Args[3])
 	size := int64(len(c.KS.Arena.Val(r)))
 	if o := c.KS.Object(r); o != nil {
 		if o.Kind() == keyspace.Stream {
@@ -53,7 +53,7 @@ func withinReach(c *engine.Ctx, r data.Ref) bool {
 		size = o.MemBytes()
 	}
 	end := c.KS.Expiry(r)
-	return size <= most && (end == 0 || end >= c.KS.Now()+life)
+	return size <= limit && (end == 0 || end >= c.KS.Now()+minTTL)
 }
 
 // ~put <key> <image> <event> makes the image the key's value, whatever the key
@@ -66,7 +66,7 @@ func stepPut(c *engine.Ctx, makers *keyspace.Makers) {
 		c.KS.Remove(&c.Key, r) // as in Redis the key is a new one
 	}
 	c.KS.PutImage(&c.Key, makers, image[imageHeader:], ImageExpiry(image))
-	arrived(c, c.Key, string(c.Args[3]))
+	notifyStored(c, c.Key, string(c.Args[3]))
 }
 
 // ~drop <key> <event> removes a key whose image was taken. It replies nothing.

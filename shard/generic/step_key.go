@@ -25,15 +25,15 @@ func stepDel(c *engine.Ctx) {
 	c.Out.Int(1)
 }
 
-func stepExists(c *engine.Ctx) { c.Out.Int(presence(c.Look() != 0)) }
+func stepExists(c *engine.Ctx) { c.Out.Int(boolToInt(c.FindNoTouch() != 0)) }
 
 // stepTouch touches the key for clients with CLIENT NO-TOUCH, too.
 func stepTouch(c *engine.Ctx) {
-	c.KS.Untouched = false
-	c.Out.Int(presence(c.Find() != 0))
+	c.KS.NoTouch = false
+	c.Out.Int(boolToInt(c.Find() != 0))
 }
 
-func presence(is bool) int64 {
+func boolToInt(is bool) int64 {
 	if is {
 		return 1
 	}
@@ -42,7 +42,7 @@ func presence(is bool) int64 {
 
 // ~rename <key> <new name> [NX] does all of RENAME where both names, which the
 // caller has locked, are on this shard: the value itself is moved.
-var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Varies, command.RW|command.Access|command.Delete)
+var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic, command.RW|command.Access|command.Delete)
 
 func stepRename(c *engine.Ctx) {
 	r := c.Find()
@@ -52,23 +52,23 @@ func stepRename(c *engine.Ctx) {
 	}
 	var to keyspace.Key
 	c.KS.Key(&to, int(c.Key.DB), c.Args[2])
-	there := c.KS.Peek(&to)
-	if there != 0 {
+	existing := c.KS.Peek(&to)
+	if existing != 0 {
 		if len(c.Args) > 3 {
 			c.Out.Int(0)
 			return
 		}
-		c.KS.Remove(&to, there)
+		c.KS.Remove(&to, existing)
 	}
 	c.KS.Move(&c.Key, r, &to)
 	c.Changed(engine.NotifyGeneric, "rename_from")
-	arrived(c, to, "rename_to")
+	notifyStored(c, to, "rename_to")
 	c.Out.Int(1)
 }
 
 // ~move <key> <database> does all of MOVE; the caller has the key locked in
 // both databases. It replies 1 or 0.
-var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Varies, command.RW|command.Access|command.Update)
+var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Nondeterministic, command.RW|command.Access|command.Update)
 
 func stepMove(c *engine.Ctx) {
 	db, ok := c.Int(2)
@@ -84,23 +84,23 @@ func stepMove(c *engine.Ctx) {
 	}
 	c.KS.Move(&c.Key, r, &to)
 	c.Changed(engine.NotifyGeneric, "move_from")
-	arrived(c, to, "move_to")
+	notifyStored(c, to, "move_to")
 	c.Out.Int(1)
 }
 
 // arrived tells that a value has come to the key to.
-func arrived(c *engine.Ctx, to keyspace.Key, event string) {
+func notifyStored(c *engine.Ctx, to keyspace.Key, event string) {
 	c.Key = to
 	c.Changed(engine.NotifyGeneric, event)
-	c.Ready()
+	c.SignalReady()
 }
 
 // ~watch replies with the version that ~unchanged <key> <version> wants to hear
 // again; that replies 1 or 0. ~unwatch replies nothing.
 var (
-	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
-	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Varies, command.RO)
-	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Varies, command.RO)
+	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
+	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
+	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
 )
 
 func stepWatch(c *engine.Ctx) { c.Out.Int(int64(c.Watch())) }
@@ -109,6 +109,6 @@ func stepUnwatch(c *engine.Ctx) { c.Unwatch() }
 
 func stepUnchanged(c *engine.Ctx) {
 	if version, ok := c.Int(2); ok {
-		c.Out.Int(presence(c.Unchanged(uint64(version))))
+		c.Out.Int(boolToInt(c.Unchanged(uint64(version))))
 	}
 }

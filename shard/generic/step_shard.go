@@ -12,7 +12,7 @@ import (
 // ~census replies with the number of keys of the database and a random number.
 var stepKeyCountSpec = shardStep(266, "~census", 1, command.ReadOnly|command.Fast)
 
-func stepCensus(c *engine.Ctx) {
+func stepKeyCount(c *engine.Ctx) {
 	c.Out.Array(2)
 	c.Out.Int(int64(c.KS.Len(int(c.Key.DB))))
 	c.Out.Int(int64(c.Rand.Uint64() >> 1))
@@ -71,10 +71,10 @@ func stepScan(c *engine.Ctx) {
 	}
 	pattern, kind := c.Args[3], c.Args[4]
 	everything := string(pattern) == "*"
-	met := 0
+	visited := 0
 	var found []data.Ref
 	next := c.KS.ScanExpiring(int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
-		met++
+		visited++
 		if (everything || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
 			(len(kind) == 0 || sameType(kind, c.KS.Kind(r))) {
 			found = append(found, r)
@@ -82,7 +82,7 @@ func stepScan(c *engine.Ctx) {
 	})
 	c.Out.Array(3)
 	c.Out.Int(int64(next))
-	c.Out.Int(int64(met))
+	c.Out.Int(int64(visited))
 	writeKeys(c, found)
 }
 
@@ -116,9 +116,11 @@ func stepRandomKey(c *engine.Ctx) {
 }
 
 // ~moment <name> ends the walk for a snapshot, see engine.Reach. It replies 1 if the copy is exact, else 0.
-var stepSnapshotPointSpec = shardStep(590, "~moment", 2, command.ReadOnly|command.Varies)
+var stepSnapshotPointSpec = shardStep(590, "~moment", 2, command.ReadOnly|command.Nondeterministic)
 
-func stepMoment(c *engine.Ctx) { c.Out.Int(presence(c.Engine().ReachSnapshotPoint(string(c.Args[1])))) }
+func stepSnapshotPoint(c *engine.Ctx) {
+	c.Out.Int(boolToInt(c.Engine().ReachSnapshotPoint(string(c.Args[1]))))
+}
 
 // ~import <operations> carries out operations of rdb.Read. It replies OK or an error.
 var stepImportSpec = shardStep(591, "~import", 2, command.Write|command.DenyOOM)

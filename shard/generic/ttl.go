@@ -55,7 +55,7 @@ var expiretimeSpec = command.Spec{
 	Summary:    "The Unix time in seconds at which a key ends",
 	Complexity: "O(1)",
 	Arity:      2,
-	Flags:      command.ReadOnly | command.Fast | command.Varies,
+	Flags:      command.ReadOnly | command.Fast | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys:       command.Key1(command.RO | command.Access),
 	Route:      command.RouteSingle,
@@ -72,7 +72,7 @@ var pexpiretimeSpec = command.Spec{
 	Summary:    "The Unix time in milliseconds at which a key ends",
 	Complexity: "O(1)",
 	Arity:      2,
-	Flags:      command.ReadOnly | command.Fast | command.Varies,
+	Flags:      command.ReadOnly | command.Fast | command.Nondeterministic,
 	ACL:        command.CatKeyspace,
 	Keys:       command.Key1(command.RO | command.Access),
 	Route:      command.RouteSingle,
@@ -95,7 +95,7 @@ const (
 // writeExpiry replies with the key's expiry, or what is left until then, in
 // units of so many milliseconds, rounded.
 func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
-	r := c.Look()
+	r := c.FindNoTouch()
 	if r == 0 {
 		c.Out.Int(noKey)
 		return

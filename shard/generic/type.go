@@ -23,7 +23,7 @@ var typeSpec = command.Spec{
 }
 
 func typeOf(c *engine.Ctx) {
-	r := c.Look()
+	r := c.FindNoTouch()
 	if r == 0 {
 		c.Out.Simple("none")
 		return

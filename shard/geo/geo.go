@@ -15,18 +15,18 @@ var Commands = []engine.Command{
 	{Spec: &geodistSpec, Run: geodist},
 	{Spec: &geohashSpec, Run: hashes},
 	{Spec: &geoposSpec, Run: geopos},
-	{Spec: &geosearchSpec, Run: func(c *engine.Ctx) { search(c, options{general: true}) }},
+	{Spec: &geosearchSpec, Run: func(c *engine.Ctx) { search(c, options{isSearch: true}) }},
 	{Spec: &georadiusRoSpec, Run: func(c *engine.Ctx) { search(c, options{readOnly: true}) }},
 	{Spec: &georadiusbymemberRoSpec, Run: func(c *engine.Ctx) { search(c, options{readOnly: true, byMember: true}) }},
 
-	{Spec: &chunkSpec, Run: slice},
+	{Spec: &chunkSpec, Run: chunk},
 	{Spec: &radiusStepSpec, Run: func(c *engine.Ctx) { search(c, options{}) }},
 	{Spec: &memberStepSpec, Run: func(c *engine.Ctx) { search(c, options{byMember: true}) }},
-	{Spec: &storeStepSpec, Run: func(c *engine.Ctx) { search(c, options{general: true, store: true}) }},
+	{Spec: &storeStepSpec, Run: func(c *engine.Ctx) { search(c, options{isSearch: true, store: true}) }},
 }
 
 // find returns the key's sorted set. there is false if there is no key; ok is false, and the error written, if it holds another type.
-func find(c *engine.Ctx) (z zset.ZSet, there, ok bool) {
+func find(c *engine.Ctx) (z zset.ZSet, exists, ok bool) {
 	r, ok := c.FindKind(keyspace.SortedSet)
 	if !ok {
 		return z, false, false
@@ -35,7 +35,7 @@ func find(c *engine.Ctx) (z zset.ZSet, there, ok bool) {
 }
 
 // placeOf returns where a member is.
-func placeOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
+func pointOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
 	at := z.Find(member)
 	if !at.Found {
 		return p, false
@@ -46,15 +46,15 @@ func placeOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
 const errUnit reply.Error = "ERR unsupported unit provided. please use M, KM, FT, MI"
 
 // unit reads argument i as a unit, and returns its metres, or writes the error.
-func unit(c *engine.Ctx, i int) (metres float64, ok bool) {
+func unit(c *engine.Ctx, i int) (meters float64, ok bool) {
 	switch {
-	case c.Is(i, "M"):
+	case c.ArgIs(i, "M"):
 		return 1, true
-	case c.Is(i, "KM"):
+	case c.ArgIs(i, "KM"):
 		return 1000, true
-	case c.Is(i, "FT"):
+	case c.ArgIs(i, "FT"):
 		return 0.3048, true
-	case c.Is(i, "MI"):
+	case c.ArgIs(i, "MI"):
 		return 1609.34, true
 	}
 	c.Out.Error(errUnit)

@@ -47,23 +47,23 @@ func geoadd(c *engine.Ctx) {
 options:
 	for ; i < len(c.Args); i++ {
 		switch {
-		case c.Is(i, "NX"):
+		case c.ArgIs(i, "NX"):
 			nx = true
-		case c.Is(i, "XX"):
+		case c.ArgIs(i, "XX"):
 			xx = true
-		case c.Is(i, "CH"):
+		case c.ArgIs(i, "CH"):
 			ch = true
 		default:
 			break options
 		}
 	}
-	places := c.Args[i:]
-	if len(places) == 0 || len(places)%3 != 0 || nx && xx {
+	items := c.Args[i:]
+	if len(items) == 0 || len(items)%3 != 0 || nx && xx {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
-	var few [8]float64
-	scores := few[:0]
+	var scoreBuf [8]float64
+	scores := scoreBuf[:0]
 	for at := i; at < len(c.Args); at += 3 {
 		p, ok := point(c, at)
 		if !ok {
@@ -71,10 +71,10 @@ options:
 		}
 		scores = append(scores, geohash.Encode(p))
 	}
-	var room [16][]byte
-	pairs := room[:0]
-	for at := 0; at < len(places); at += 3 {
-		pairs = append(pairs, nil, places[at+2])
+	var pairBuf [16][]byte
+	pairs := pairBuf[:0]
+	for at := 0; at < len(items); at += 3 {
+		pairs = append(pairs, nil, items[at+2])
 	}
 	zset.AddScores(c, nx, xx, ch, scores, pairs)
 }
@@ -88,14 +88,14 @@ func point(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
 		return p, false
 	}
 	if !p.Valid() {
-		c.Out.Error(reply.Error("ERR invalid longitude,latitude pair " + sixDigits(p.Lon) + "," + sixDigits(p.Lat)))
+		c.Out.Error(reply.Error("ERR invalid longitude,latitude pair " + formatCoordinate(p.Lon) + "," + formatCoordinate(p.Lat)))
 		return p, false
 	}
 	return p, true
 }
 
 // sixDigits is C's %f.
-func sixDigits(f float64) string {
+func formatCoordinate(f float64) string {
 	switch {
 	case math.IsInf(f, 1):
 		return "inf"

@@ -28,13 +28,13 @@ var geodistSpec = command.Spec{
 }
 
 func geodist(c *engine.Ctx) {
-	metres, ok := 1.0, true
+	meters, ok := 1.0, true
 	if len(c.Args) > 5 {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
 	if len(c.Args) == 5 {
-		if metres, ok = unit(c, 4); !ok {
+		if meters, ok = unit(c, 4); !ok {
 			return
 		}
 	}
@@ -42,11 +42,11 @@ func geodist(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	a, okA := placeOf(&z, c.Args[2])
-	b, okB := placeOf(&z, c.Args[3])
+	a, okA := pointOf(&z, c.Args[2])
+	b, okB := pointOf(&z, c.Args[3])
 	if !okA || !okB {
 		c.Out.Null()
 		return
 	}
-	writeDistance(c, geohash.Distance(a, b)/metres)
+	writeDistance(c, geohash.Distance(a, b)/meters)
 }

@@ -30,7 +30,7 @@ func geopos(c *engine.Ctx) {
 	}
 	c.Out.Array(len(c.Args) - 2)
 	for _, member := range c.Args[2:] {
-		if p, ok := placeOf(&z, member); ok {
+		if p, ok := pointOf(&z, member); ok {
 			writePoint(c, p)
 		} else {
 			c.Out.NullArray()

@@ -12,38 +12,38 @@ import (
 )
 
 // found is a member that a search has found.
-type found struct {
+type match struct {
 	from, to int // of its name, in results.names
 	score    float64
 	distance float64 // metres
-	place    geohash.Point
+	point    geohash.Point
 }
 
 // results are what a search has found.
 type results struct {
 	names []byte
-	list  []found
+	list  []match
 }
 
 // search is GEOSEARCH and its kin.
 func search(c *engine.Ctx, o options) {
-	z, there, ok := find(c)
-	if !ok || !o.parse(c, &z, there) {
+	z, exists, ok := find(c)
+	if !ok || !o.parse(c, &z, exists) {
 		return
 	}
-	if !there {
+	if !exists {
 		c.Out.Array(0)
 		return
 	}
-	r := results{list: make([]found, 0, 32)}
+	r := results{list: make([]match, 0, 32)}
 	if !r.collect(c, &z, &o) {
 		return
 	}
 	switch o.order {
 	case nearest:
-		slices.SortStableFunc(r.list, func(a, b found) int { return cmp.Compare(a.distance, b.distance) })
+		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
 	case farthest:
-		slices.SortStableFunc(r.list, func(a, b found) int { return cmp.Compare(b.distance, a.distance) })
+		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(b.distance, a.distance) })
 	}
 	if o.count > 0 && o.count < int64(len(r.list)) {
 		r.list = r.list[:o.count]
@@ -57,14 +57,14 @@ func search(c *engine.Ctx, o options) {
 
 // collect finds all members that the shape covers; with ANY it ends once there are enough. false: it takes too long here.
 func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
-	met := 0
+	visited := 0
 	ok = true
 	enough := func() bool { return o.any && int64(len(r.list)) >= o.count }
-	scores := z.Scores(make([]zset.ScoreAt, 0, 128))
+	scores := z.ScoreSeeker(make([]zset.ScoreOffset, 0, 128))
 	ruler := o.shape.Ruler()
 	o.shape.Ranges(func(min, max float64) bool {
 		for at := scores.Seek(min); at.Valid() && at.Score() < max; at.Next() {
-			if met++; met%lookEvery == 0 && c.Long(met*metAsRead) {
+			if visited++; visited%costCheckInterval == 0 && c.ExceedsBudget(visited*candidateCost) {
 				ok = false
 				return false
 			}
@@ -72,7 +72,7 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 			if d, ok := ruler.Distance(p); ok {
 				from := len(r.names)
 				r.names = append(r.names, at.Member()...)
-				r.list = append(r.list, found{from, len(r.names), at.Score(), d, p})
+				r.list = append(r.list, match{from, len(r.names), at.Score(), d, p})
 				if enough() {
 					return false
 				}
@@ -85,9 +85,9 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 
 const (
 	// lookEvery is after how many members collect looks whether it takes too long.
-	lookEvery = 1024
+	costCheckInterval = 1024
 	// metAsRead is how many elements are read in the time in which collect looks at one.
-	metAsRead = 16
+	candidateCost = 16
 )
 
 func (r *results) write(c *engine.Ctx, o *options) {
@@ -105,13 +105,13 @@ func (r *results) write(c *engine.Ctx, o *options) {
 		}
 		c.Out.Bulk(r.names[f.from:f.to])
 		if o.withDist {
-			writeDistance(c, f.distance/o.metres)
+			writeDistance(c, f.distance/o.meters)
 		}
 		if o.withHash {
 			c.Out.Int(int64(f.score))
 		}
 		if o.withCoord {
-			writePoint(c, f.place)
+			writePoint(c, f.point)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func (r *results) writeEntries(c *engine.Ctx, o *options) {
 		f := &r.list[i]
 		score := f.score
 		if o.storeDist {
-			score = geohash.ExactDistance(o.shape.Center, f.place) / o.metres
+			score = geohash.ExactDistance(o.shape.Center, f.point) / o.meters
 		}
 		c.Out.Bulk(r.names[f.from:f.to])
 		c.Out.Bulk(zset.AppendScore(scratch[:0], score))

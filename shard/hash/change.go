@@ -16,11 +16,11 @@ func (h *Hash) edit() {
 		h.pack = h.ks.EditPacked(h.key, h.ref)
 		return
 	}
-	h.pack = listpack.Init(h.ks.Spacious(nil, firstBytes))
+	h.pack = listpack.Init(h.ks.GrowPacked(nil, initialPackBytes))
 }
 
 // firstBytes is room for most hashes when they are made.
-const firstBytes = 512
+const initialPackBytes = 512
 
 func (h *Hash) store() {
 	if h.ref != 0 {
@@ -35,28 +35,28 @@ func (h *Hash) setPacked(field, value []byte) (created bool) {
 	v, off := listpack.Str(value), h.find(field)
 	if off == listpack.None {
 		f := listpack.Str(field)
-		h.pack = h.ks.Spacious(h.pack, f.Size()+v.Size())
+		h.pack = h.ks.GrowPacked(h.pack, f.Size()+v.Size())
 		h.pack = h.pack.Splice(h.pack.End(), 0, f)
 		h.pack = h.pack.Splice(h.pack.End(), 0, v)
 		return true
 	}
 	off = h.pack.Next(off)
 	old := listpack.SizeAt(h.pack[off:])
-	h.pack = h.ks.Spacious(h.pack, v.Size()-old)
+	h.pack = h.ks.GrowPacked(h.pack, v.Size()-old)
 	h.pack = h.pack.Splice(off, old, v)
 	return false
 }
 
 // enlarge makes a table of the pack.
-func (h *Hash) enlarge() {
+func (h *Hash) convertToDict() {
 	d := keyspace.NewDict(h.ks, keyspace.Hash)
 	var f, v [num.MaxIntLen]byte
 	h.Each(func(field, value Value) bool {
-		d.Fill(text(field, &f), text(value, &v))
+		d.AddUnobserved(text(field, &f), text(value, &v))
 		return true
 	})
 	if h.ref != 0 {
-		h.ref = h.ks.Enlarge(h.key, h.ref, d)
+		h.ref = h.ks.ConvertToObject(h.key, h.ref, d)
 	} else {
 		h.ref = h.ks.PutObject(h.key, 0, d, 0)
 	}

@@ -8,10 +8,10 @@ import (
 
 // Fields (~hfields key field …) replies with each field's value or null, one after the
 // other and without a header; a key of another type has no fields.
-const Fields = "~hfields"
+const FieldsStep = "~hfields"
 
 var fieldsSpec = command.Spec{
-	Name: Fields, Number: 282, Group: command.GroupHash, Arity: -3, Flags: command.ReadOnly | command.Internal,
+	Name: FieldsStep, Number: 282, Group: command.GroupHash, Arity: -3, Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,
 }

@@ -116,14 +116,14 @@ func (h *Hash) Set(cfg *engine.Config, pairs ...[]byte) (created int64) {
 func (h *Hash) set(cfg *engine.Config, field, value []byte) (created bool) {
 	if h.dict == nil && (len(field) > cfg.HashMaxValue || len(value) > cfg.HashMaxValue ||
 		!h.pack.Fits(len(field)+len(value)+pairOverhead)) {
-		h.enlarge()
+		h.convertToDict()
 	}
 	if h.dict != nil {
 		return h.dict.Set(field, value)
 	}
 	created = h.setPacked(field, value)
 	if h.Len() > cfg.HashMaxEntries {
-		h.enlarge()
+		h.convertToDict()
 	}
 	return created
 }

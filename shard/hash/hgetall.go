@@ -69,10 +69,10 @@ func hvals(c *engine.Ctx) { writeFields(c, false, true) }
 // writeFields replies with the fields, their values, or both.
 func writeFields(c *engine.Ctx, fields, values bool) {
 	h, ok := find(c)
-	if !ok || c.Long(h.Len()) {
+	if !ok || c.ExceedsBudget(h.Len()) {
 		return
 	}
-	if c.Slice.Begins() {
+	if c.Slice.IsFirst() {
 		if fields && values {
 			c.Out.Map(h.Len())
 		} else {
@@ -89,15 +89,15 @@ func writeFields(c *engine.Ctx, fields, values bool) {
 		return true
 	}
 	if c.Slice != nil && h.dict != nil {
-		h.eachOf(c.Slice, one)
+		h.eachInChunk(c.Slice, one)
 		return
 	}
 	h.Each(one)
 }
 
 // eachOf calls f with the fields of a part of a large hash.
-func (h *Hash) eachOf(part *engine.Slice, f func(field, value Value) bool) {
-	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), part.From, part.Most, func(r data.Ref) {
+func (h *Hash) eachInChunk(part *engine.Slice, f func(field, value Value) bool) {
+	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), part.From, part.MaxElements, func(r data.Ref) {
 		name, val := h.dict.Record(r)
 		f(Value{Str: name}, Value{Str: val})
 	})

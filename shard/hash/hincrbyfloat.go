@@ -50,8 +50,8 @@ func hincrbyfloat(c *engine.Ctx) {
 		c.Out.Error(errHashNotFloat)
 		return
 	}
-	var room [64]byte // is enough for most
-	sum, err := num.AddLong(room[:0], &old, &delta)
+	var buf [64]byte // is enough for most
+	sum, err := num.AddLong(buf[:0], &old, &delta)
 	if err != nil {
 		c.Out.Error(reply.ErrNaNOrInfinity)
 		return

@@ -18,7 +18,7 @@ var hrandfieldSpec = command.Spec{
 	Summary:    "Random fields of a hash",
 	Complexity: "O(N), N the fields returned",
 	Arity:      -2,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatHash,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},
@@ -54,7 +54,7 @@ func hrandfieldCount(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	w := fieldWriter{c: c, values: len(c.Args) == 4 && c.Is(3, "WITHVALUES")}
+	w := fieldWriter{c: c, values: len(c.Args) == 4 && c.ArgIs(3, "WITHVALUES")}
 	if len(c.Args) > 3 && !w.values || len(c.Args) > 4 {
 		c.Out.Error(reply.ErrSyntax)
 		return
@@ -69,7 +69,7 @@ func hrandfieldCount(c *engine.Ctx) {
 	case !h.Exists() || n == 0:
 		c.Out.Array(0)
 	case !distinct:
-		h.writeDraws(&w, n)
+		h.writeWithRepeats(&w, n)
 	case n >= int64(h.Len()):
 		w.header(h.Len())
 		h.Each(func(field, value Value) bool {
@@ -116,13 +116,13 @@ func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Valu
 }
 
 // writeDraws writes n fields with repetition.
-func (h *Hash) writeDraws(w *fieldWriter, n int64) {
+func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
 	l, ok := sample.Start(w.c, n)
 	if !ok {
 		return
 	}
 	intn, next := w.c.Rand.Intn, w.c.Rand.Uint64
-	if w.c.Slice.Begins() {
+	if w.c.Slice.IsFirst() {
 		w.header(int(n))
 	}
 	for l.Next() {
@@ -133,7 +133,7 @@ func (h *Hash) writeDraws(w *fieldWriter, n int64) {
 // writeDistinct writes n different fields, fewer than there are.
 func (h *Hash) writeDistinct(w *fieldWriter, n int) {
 	w.header(n)
-	if h.dict != nil && sample.Few(n, h.Len()) {
+	if h.dict != nil && sample.PreferDraws(n, h.Len()) {
 		next := w.c.Rand.Uint64
 		drawn := make(map[data.Ref]bool, n) // asked only, never walked over
 		for len(drawn) < n {
@@ -146,7 +146,7 @@ func (h *Hash) writeDistinct(w *fieldWriter, n int) {
 	}
 	chooser := sample.Choose(w.c.Rand, n, h.Len())
 	h.Each(func(field, value Value) bool {
-		if chooser.Take() {
+		if chooser.Select() {
 			w.pair(field, value)
 		}
 		return true

@@ -16,7 +16,7 @@ var hscanSpec = command.Spec{
 	Summary:    "Walks over a hash in small steps",
 	Complexity: "O(1) a call, O(N) for the whole walk, N the fields",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatHash,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},

@@ -11,6 +11,6 @@ func Maker() keyspace.Maker {
 		Packed: func(content []byte) bool {
 			return listpack.Valid(content) && listpack.Pack(content).Len() > 0 && listpack.Pack(content).Len()%2 == 0
 		},
-		Table: func(ks *keyspace.Keyspace) keyspace.Named { return keyspace.NewDict(ks, keyspace.Hash) },
+		Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return keyspace.NewDict(ks, keyspace.Hash) },
 	}
 }

@@ -82,14 +82,14 @@ func TestRollbackProperty(t *testing.T) {
 		if got := state(h); got != before {
 			rt.Fatalf("after rollback\n%s\nbefore\n%s", got, before)
 		}
-		for h.Engine.KS.Garbage() {
+		for h.Engine.KS.HasGarbage() {
 			h.Engine.KS.Collect(1000)
 		}
 		if got := h.Engine.KS.Arena.Used(); got > used {
 			rt.Fatalf("%d bytes in the arena after rollback, %d before", got, used)
 		}
 		h.Engine.KS.Flush(0)
-		for h.Engine.KS.Garbage() {
+		for h.Engine.KS.HasGarbage() {
 			h.Engine.KS.Collect(1000)
 		}
 		if got := h.Engine.KS.Arena.Used(); got != 0 {

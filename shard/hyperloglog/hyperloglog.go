@@ -19,7 +19,7 @@ var Commands = []engine.Command{
 
 // Errors of strings that are no sketches, or damaged ones.
 const (
-	ErrNoSketch  reply.Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
+	ErrNotSketch reply.Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
 	ErrCorrupted reply.Error = "INVALIDOBJ Corrupted HLL object detected"
 )
 
@@ -31,7 +31,7 @@ func find(c *engine.Ctx) (h []byte, r data.Ref, ok bool) {
 		return nil, r, ok
 	}
 	if h = c.KS.Arena.Val(r); c.KS.IsInt(r) || !hll.Valid(h) {
-		c.Out.Error(ErrNoSketch)
+		c.Out.Error(ErrNotSketch)
 		return nil, 0, false
 	}
 	if !c.KS.IsEdited(r) { // as in Redis, which keeps it for changes in place from now on

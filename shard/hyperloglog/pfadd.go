@@ -48,19 +48,19 @@ func pfadd(c *engine.Ctx) {
 // addInPlace changes a few bytes of a dense sketch.
 func addInPlace(c *engine.Ctx, h []byte, r data.Ref) (changed bool) {
 	for _, element := range c.Args[2:] {
-		index, value := hll.Place(element)
+		index, value := hll.RegisterFor(element)
 		if hll.Register(h, index) >= value {
 			continue
 		}
 		if !changed {
-			if _, fresh := hll.Cached(h); fresh {
+			if _, fresh := hll.CachedCount(h); fresh {
 				h = c.KS.EditString(&c.Key, r, hll.CacheFrom, hll.CacheTo)
-				hll.Stale(h)
+				hll.InvalidateCount(h)
 				r = c.KS.Peek(&c.Key)
 			}
 			changed = true
 		}
-		from, to := hll.BytesOf(index)
+		from, to := hll.RegisterBytes(index)
 		h = c.KS.EditString(&c.Key, r, from, to)
 		hll.SetRegister(h, index, value)
 		r = c.KS.Peek(&c.Key)
@@ -71,19 +71,19 @@ func addInPlace(c *engine.Ctx, h []byte, r data.Ref) (changed bool) {
 // addToCopy makes a new string of a sparse sketch, if that changes or is not there yet. ok is false, and nothing has
 // changed, if it is damaged.
 func addToCopy(c *engine.Ctx, h []byte, r data.Ref) (changed, ok bool) {
-	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax, Room: c.KS.Spacious(nil, 2*len(h))}
+	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax, Scratch: c.KS.GrowPacked(nil, 2*len(h))}
 	if r == 0 {
 		e.Bytes, e.Copied, changed = hll.New(), true, true
 	}
 	for _, element := range c.Args[2:] {
-		did, err := e.Set(hll.Place(element))
+		updated, err := e.Set(hll.RegisterFor(element))
 		if err != nil {
 			return false, false
 		}
-		changed = changed || did
+		changed = changed || updated
 	}
 	if changed {
-		hll.Stale(e.Bytes)
+		hll.InvalidateCount(e.Bytes)
 		put(c, r, e.Bytes)
 	}
 	return changed, true

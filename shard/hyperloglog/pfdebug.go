@@ -44,21 +44,21 @@ func pfdebug(c *engine.Ctx) {
 		return
 	}
 	switch {
-	case c.Is(1, "GETREG"):
+	case c.ArgIs(1, "GETREG"):
 		if h, ok = makeDense(c, h, r); ok {
 			writeRegisters(c, h)
 		}
-	case c.Is(1, "DECODE") && hll.IsDense(h):
+	case c.ArgIs(1, "DECODE") && hll.IsDense(h):
 		c.Out.Error(errNotSparse)
-	case c.Is(1, "DECODE"):
+	case c.ArgIs(1, "DECODE"):
 		c.Out.BulkString(hll.Describe(h))
-	case c.Is(1, "ENCODING") && hll.IsDense(h):
+	case c.ArgIs(1, "ENCODING") && hll.IsDense(h):
 		c.Out.Simple("dense")
-	case c.Is(1, "ENCODING"):
+	case c.ArgIs(1, "ENCODING"):
 		c.Out.Simple("sparse")
-	case c.Is(1, "TODENSE") && hll.IsDense(h):
+	case c.ArgIs(1, "TODENSE") && hll.IsDense(h):
 		c.Out.Int(0)
-	case c.Is(1, "TODENSE"):
+	case c.ArgIs(1, "TODENSE"):
 		if _, ok = makeDense(c, h, r); ok {
 			c.Out.Int(1)
 		}

@@ -24,14 +24,14 @@ func count(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	n, fresh := hll.Cached(h)
+	n, fresh := hll.CachedCount(h)
 	if !fresh {
 		var err error
 		if n, err = hll.Count(h); err != nil {
 			c.Out.Error(ErrCorrupted)
 			return
 		}
-		hll.Cache(c.KS.EditString(&c.Key, r, hll.CacheFrom, hll.CacheTo), n)
+		hll.SetCachedCount(c.KS.EditString(&c.Key, r, hll.CacheFrom, hll.CacheTo), n)
 		c.Changed(0, "") // for WATCH; there is no event
 	}
 	c.Out.Int(n)
@@ -62,7 +62,7 @@ func merge(c *engine.Ctx) {
 	if !e.Copied {
 		e.Bytes = append([]byte(nil), e.Bytes...)
 	}
-	hll.Stale(e.Bytes)
+	hll.InvalidateCount(e.Bytes)
 	put(c, r, e.Bytes)
 	c.Changed(engine.NotifyString, "pfadd")
 	c.Out.OK()

@@ -19,7 +19,7 @@ const (
 )
 
 // Aging is how access clocks count.
-type Aging struct {
+type AccessPolicy struct {
 	LFU bool // they hold frequencies of use, else times of accesses
 	// LogFactor is how slowly counters saturate: 10 does at about a million uses.
 	LogFactor int
@@ -30,10 +30,10 @@ type Aging struct {
 }
 
 // DefaultAging returns Redis's defaults.
-func DefaultAging() Aging { return Aging{LogFactor: 10, DecayMinutes: 1} }
+func DefaultAccessPolicy() AccessPolicy { return AccessPolicy{LogFactor: 10, DecayMinutes: 1} }
 
 // SetAging sets how clocks count. As in Redis, present clocks are misread at first after a change of LFU.
-func (ks *Keyspace) SetAging(a Aging) { ks.aging = a }
+func (ks *Keyspace) SetAccessPolicy(a AccessPolicy) { ks.accessPolicy = a }
 
 // IdleSeconds returns how long ago the record was last accessed, in seconds. It
 // has no meaning under LFU.
@@ -46,17 +46,17 @@ func (ks *Keyspace) IdleSeconds(r data.Ref) int64 {
 func (ks *Keyspace) Frequency(r data.Ref) uint8 {
 	clock := ks.Arena.Clock(r)
 	counter := clock & lfuCounterMax
-	if ks.aging.DecayMinutes == 0 {
+	if ks.accessPolicy.DecayMinutes == 0 {
 		return uint8(counter)
 	}
 	minutes := (ks.lfuMinute() - clock>>lfuCounterBits) & lfuMinuteMask
-	return uint8(counter - min(counter, minutes/uint32(ks.aging.DecayMinutes)))
+	return uint8(counter - min(counter, minutes/uint32(ks.accessPolicy.DecayMinutes)))
 }
 
 func (ks *Keyspace) lfuMinute() uint32 { return uint32(ks.now/msPerMinute) & lfuMinuteMask }
 
 func (ks *Keyspace) newClock() uint32 {
-	if ks.aging.LFU {
+	if ks.accessPolicy.LFU {
 		return ks.lfuMinute()<<lfuCounterBits | lfuInitial
 	}
 	return ks.clock
@@ -67,7 +67,7 @@ func (ks *Keyspace) newClock() uint32 {
 func (ks *Keyspace) countUse(r data.Ref) {
 	counter := uint32(ks.Frequency(r))
 	if counter < lfuCounterMax {
-		steps := max(int(counter)-lfuInitial, 0)*ks.aging.LogFactor + 1
+		steps := max(int(counter)-lfuInitial, 0)*ks.accessPolicy.LogFactor + 1
 		ks.uses++
 		if rng.New(ks.seed^ks.uses).Intn(steps) == 0 {
 			counter++

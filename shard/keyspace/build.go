@@ -17,9 +17,9 @@ type Entry struct {
 	DB     uint8
 }
 
-func (e *Entry) put(ops []byte, form byte) []byte { return e.head(ops, opPut, form) }
+func (e *Entry) put(ops []byte, form byte) []byte { return e.appendHeader(ops, opPut, form) }
 
-func (e *Entry) head(ops []byte, op, form byte) []byte {
+func (e *Entry) appendHeader(ops []byte, op, form byte) []byte {
 	ops = append(appendText(append(ops, op, e.DB), e.Name), form)
 	return binary.AppendUvarint(binary.AppendUvarint(ops, uint64(e.Expiry)), uint64(e.Clock))
 }
@@ -53,7 +53,7 @@ func (e *Entry) open(ops []byte, kind Kind, fill int, fresh byte) []byte {
 	if kind == String {
 		form = tag(kind, Raw)
 	}
-	ops = append(e.head(ops, opOpen, form), fresh)
+	ops = append(e.appendHeader(ops, opOpen, form), fresh)
 	if kind == List {
 		ops = binary.AppendUvarint(ops, uint64(uint32(fill)))
 	}
@@ -61,8 +61,8 @@ func (e *Entry) open(ops []byte, kind Kind, fill int, fresh byte) []byte {
 }
 
 // AppendPart adds bytes to a string, which has that many.
-func AppendPart(ops []byte, has int, part []byte) []byte {
-	return appendText(binary.AppendUvarint(append(ops, opBytes), uint64(has)), part)
+func AppendBytes(ops []byte, offset int, part []byte) []byte {
+	return appendText(binary.AppendUvarint(append(ops, opBytes), uint64(offset)), part)
 }
 
 // AppendElement adds an element to a table, or changes it.

@@ -35,18 +35,18 @@ func TestUndoOfWhatIsMadeAndFilled(t *testing.T) {
 	}
 	var j keyspace.Journal
 	under := func(end func(*keyspace.Journal), all ...[]byte) {
-		ks.Record(&j)
+		ks.SetJournal(&j)
 		for _, ops := range all {
 			apply(ops)
 		}
-		ks.Record(nil)
+		ks.SetJournal(nil)
 		end(&j)
 	}
 	under(ks.Rollback, fill, more)
 	if got := get("a"); got != "no key" {
 		t.Errorf("a is %s after the saga that made it was undone", got)
 	}
-	under(ks.Forget, fill)
+	under(ks.Commit, fill)
 	under(ks.Rollback, more)
 	if a, c := get("a"), get("c"); a != "1" || c != "" {
 		t.Errorf("a is %q and c %q, want 1 and nothing", a, c)

@@ -17,7 +17,7 @@ func (ks *Keyspace) PutString(k *Key, r data.Ref, encoding byte, n int, expiry i
 
 // put replaces the key's record r by one with room for n bytes.
 func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Ref {
-	if ks.reported {
+	if ks.observed {
 		ks.willChange(k, r)
 	}
 	if r == 0 {
@@ -25,32 +25,32 @@ func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Re
 		return ks.insert(k, t, n, expiry)
 	}
 	if ks.isLinked(r) {
-		ks.dispose(ks.takeObject(r))
+		ks.dispose(ks.detachObject(r))
 	}
 	if was := ks.Arena.Expiry(r); was != expiry {
 		r = ks.changeExpiry(k, r, was, expiry)
 	}
 	ks.Arena.SetTag(r, t)
 	to := ks.Arena.Resize(r, n)
-	ks.moved(k, r, to, expiry != 0)
+	ks.updateRef(k, r, to, expiry != 0)
 	return to
 }
 
 func (ks *Keyspace) notifyNew(k *Key) {
-	if ks.Tell != nil {
-		ks.Tell(k, false)
+	if ks.OnNewOrMiss != nil {
+		ks.OnNewOrMiss(k, false)
 	}
 }
 
 // TakeString is PutString for a value that is offered in an extent, which becomes the key's memory. It
 // returns false, and does nothing, if val is no such value.
-func (ks *Keyspace) TakeString(k *Key, r data.Ref, val []byte, expiry int64) bool {
+func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bool {
 	if !data.Offered(val) {
 		return false
 	}
 	ks.PutString(k, r, Raw, 0, expiry)
-	r = ks.record(k)
-	ks.moved(k, r, ks.Arena.SetVal(r, val), expiry != 0)
+	r = ks.lookup(k)
+	ks.updateRef(k, r, ks.Arena.SetVal(r, val), expiry != 0)
 	return true
 }
 
@@ -59,11 +59,11 @@ func (ks *Keyspace) TakeString(k *Key, r data.Ref, val []byte, expiry int64) boo
 // invalid afterwards.
 func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 	val := ks.Arena.Val(r)
-	if ks.reported {
+	if ks.observed {
 		if ks.journal != nil {
-			ks.rememberBytes(k, r, val[min(from, len(val)):min(to, len(val))], from)
+			ks.journalBytes(k, r, val[min(from, len(val)):min(to, len(val))], from)
 		}
-		ks.tellBytes(k, min(from, len(val)), to)
+		ks.notifyBytes(k, min(from, len(val)), to)
 	}
 	if !ks.IsInt(r) {
 		ks.Arena.SetTag(r, tag(String, Edited))
@@ -82,7 +82,7 @@ func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 func (ks *Keyspace) resizeString(k *Key, r data.Ref, n int) []byte {
 	volatile := ks.Arena.Expiry(r) != 0
 	to := ks.Arena.Resize(r, n)
-	ks.moved(k, r, to, volatile)
+	ks.updateRef(k, r, to, volatile)
 	return ks.Arena.Val(to)
 }
 
@@ -94,11 +94,11 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	} else {
 		ks.notifyNew(k)
 	}
-	if ks.reported {
+	if ks.observed {
 		ks.willChange(k, 0)
 	}
 	if ks.journal != nil {
-		ks.journal.made = o
+		ks.journal.created = o
 	}
 	to := ks.insert(k, tag(o.Kind(), linked), numberBytes, expiry)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(to), ks.addObject(o, to))
@@ -107,11 +107,11 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 
 // Remove deletes the key, whose record is r.
 func (ks *Keyspace) Remove(k *Key, r data.Ref) {
-	if ks.reported {
+	if ks.observed {
 		ks.willChange(k, r)
 	}
 	if ks.isLinked(r) {
-		ks.dispose(ks.takeObject(r))
+		ks.dispose(ks.detachObject(r))
 	}
 	ks.drop(k, r)
 }
@@ -122,9 +122,9 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 	if ks.journal != nil {
 		was, is := from.clone(), to.clone()
-		ks.Undo(func() { ks.Move(&is, ks.record(&is), &was) })
+		ks.AddUndo(func() { ks.Move(&is, ks.lookup(&is), &was) })
 	}
-	ks.tellRenamed(from, to)
+	ks.notifyRenamed(from, to)
 	ks.notifyNew(to)
 	val := ks.Arena.Val(r)
 	moved := ks.insert(to, ks.Arena.Tag(r), len(val), ks.Arena.Expiry(r))
@@ -137,7 +137,7 @@ func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 // relink updates the Link of the large value of record r, if it has one.
 func (ks *Keyspace) relink(r data.Ref) {
 	if o := ks.Object(r); o != nil {
-		o.link().at, ks.toldOf = r, nil
+		o.link().at, ks.cachedObject = r, nil
 	}
 }
 
@@ -149,9 +149,9 @@ func (ks *Keyspace) SetExpiry(k *Key, r data.Ref, expiry int64) {
 	}
 	if ks.journal != nil {
 		key := k.clone()
-		ks.Undo(func() { ks.SetExpiry(&key, ks.record(&key), was) })
+		ks.AddUndo(func() { ks.SetExpiry(&key, ks.lookup(&key), was) })
 	}
-	ks.tell(Observer.Expiry, k)
+	ks.notify(Observer.Expiry, k)
 	ks.changeExpiry(k, r, was, expiry)
 }
 
@@ -161,7 +161,7 @@ func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, was, expiry int64) data.Ref
 		d.volatile.Remove(ks.Arena, ks.hash, k.Hash, r)
 	}
 	to := ks.Arena.SetExpiry(r, expiry)
-	ks.moved(k, r, to, was != 0 && expiry != 0)
+	ks.updateRef(k, r, to, was != 0 && expiry != 0)
 	if was == 0 {
 		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, to)
 	}
@@ -170,7 +170,7 @@ func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, was, expiry int64) data.Ref
 }
 
 // record is Peek, but finds an expired key too.
-func (ks *Keyspace) record(k *Key) data.Ref {
+func (ks *Keyspace) lookup(k *Key) data.Ref {
 	if ks.dbs[k.DB].keys == 0 {
 		return 0
 	}
@@ -183,11 +183,11 @@ func (k *Key) clone() (c Key) {
 }
 
 // keptName is how much memory for a name is kept, in bytes.
-const keptName = 1 << 10
+const maxReusedNameBytes = 1 << 10
 
 // set makes k a copy of another key, in the memory of its own name.
 func (k *Key) set(to *Key) {
-	if cap(k.Name) > keptName {
+	if cap(k.Name) > maxReusedNameBytes {
 		k.Name = nil
 	}
 	k.Name, k.Hash, k.Slot, k.DB = append(k.Name[:0], to.Name...), to.Hash, to.Slot, to.DB

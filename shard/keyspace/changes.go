@@ -26,15 +26,15 @@ type Observer interface {
 	Renamed(from, to *Key)
 	// Element: an element of the key's large value is about to be added, changed or removed. h is the
 	// hash of its name.
-	Element(k *Key, of Tabled, h uint64, name []byte)
+	Element(k *Key, of TableObject, h uint64, name []byte)
 	// Part: a part of the key's value is about to be added, changed or removed.
-	Part(k *Key, of Parted, name []byte)
+	Part(k *Key, of OrderedObject, name []byte)
 	// Inserted: val is inserted before element i of the key's large list, or at its end.
-	Inserted(k *Key, of Sequenced, i int, val []byte)
+	Inserted(k *Key, of ListObject, i int, val []byte)
 	// Removed: n elements are removed, from element i on.
-	Removed(k *Key, of Sequenced, i, n int)
+	Removed(k *Key, of ListObject, i, n int)
 	// Replaced: element i becomes val.
-	Replaced(k *Key, of Sequenced, i int, val []byte)
+	Replaced(k *Key, of ListObject, i int, val []byte)
 	// Flushed: all keys of a database are about to be removed. If that is undone there is another
 	// report of it, and then one of each key.
 	Flushed(db int)
@@ -45,29 +45,29 @@ type Observer interface {
 // Observe reports each change to o, until end is called.
 func (ks *Keyspace) Observe(o Observer) (end func()) {
 	ks.observers = append(ks.observers, o)
-	ks.reported = true
+	ks.observed = true
 	return func() {
 		ks.observers = slices.DeleteFunc(ks.observers, func(other Observer) bool { return other == o })
-		ks.Record(ks.journal)
+		ks.SetJournal(ks.journal)
 	}
 }
 
 // toTell returns the key of a large value, for observers, valid until the next report; nil: there are none, or it has no key.
-func (ks *Keyspace) toTell(of Object) *Key {
+func (ks *Keyspace) keyForObservers(of Object) *Key {
 	r := of.link().at
 	if len(ks.observers) == 0 || r == 0 {
 		return nil
 	}
-	if ks.toldOf == of {
-		return &ks.told
+	if ks.cachedObject == of {
+		return &ks.cachedKey
 	}
 	for db := range ks.dbs {
 		if ks.dbs[db].keys == 0 {
 			continue
 		}
-		if k := ks.keyOf(db, r); ks.record(&k) == r {
-			ks.told, ks.toldOf = k, of
-			return &ks.told
+		if k := ks.keyOf(db, r); ks.lookup(&k) == r {
+			ks.cachedKey, ks.cachedObject = k, of
+			return &ks.cachedKey
 		}
 	}
 	panic("keyspace: a large value does not know its key")
@@ -75,47 +75,47 @@ func (ks *Keyspace) toTell(of Object) *Key {
 
 // copyPart returns a copy of an element, valid until the next report.
 func (ks *Keyspace) copyElement(element []byte) []byte {
-	if cap(ks.part) > keptName {
-		ks.part = nil
+	if cap(ks.scratchElement) > maxReusedNameBytes {
+		ks.scratchElement = nil
 	}
-	ks.part = append(ks.part[:0], element...)
-	return ks.part
+	ks.scratchElement = append(ks.scratchElement[:0], element...)
+	return ks.scratchElement
 }
 
 // Reported tells whether there is a journal or an observer.
-func (ks *Keyspace) Reported() bool { return ks.reported }
+func (ks *Keyspace) Observed() bool { return ks.observed }
 
 // willChange reports a change of a key, whose record is r, or 0.
 func (ks *Keyspace) willChange(k *Key, r data.Ref) {
 	if ks.journal != nil {
-		ks.remember(k, r)
+		ks.journalKey(k, r)
 	}
-	ks.tell(Observer.Key, k)
+	ks.notify(Observer.Key, k)
 }
 
 // tell reports a change of a key by the method what. Here and below observers get copies, so that the
 // compiler can leave the arguments on the stack.
-func (ks *Keyspace) tell(what func(Observer, *Key), k *Key) {
+func (ks *Keyspace) notify(method func(Observer, *Key), k *Key) {
 	if len(ks.observers) == 0 {
 		return
 	}
-	ks.key.set(k)
+	ks.scratchKey.set(k)
 	for _, o := range ks.observers {
-		what(o, &ks.key)
+		method(o, &ks.scratchKey)
 	}
 }
 
-func (ks *Keyspace) tellBytes(k *Key, from, to int) {
+func (ks *Keyspace) notifyBytes(k *Key, from, to int) {
 	if len(ks.observers) == 0 {
 		return
 	}
-	ks.key.set(k)
+	ks.scratchKey.set(k)
 	for _, o := range ks.observers {
-		o.Bytes(&ks.key, from, to)
+		o.Bytes(&ks.scratchKey, from, to)
 	}
 }
 
-func (ks *Keyspace) tellRenamed(from, to *Key) {
+func (ks *Keyspace) notifyRenamed(from, to *Key) {
 	if len(ks.observers) == 0 {
 		return
 	}
@@ -127,21 +127,21 @@ func (ks *Keyspace) tellRenamed(from, to *Key) {
 
 // WillSet reports that an element of a large value will be added, changed or removed.
 // h is the hash of its name, r its record, or 0.
-func (ks *Keyspace) WillSet(of Tabled, h uint64, name []byte, r data.Ref) {
-	if ks.reported && of.link().at != 0 {
+func (ks *Keyspace) WillSet(of TableObject, h uint64, name []byte, r data.Ref) {
+	if ks.observed && of.link().at != 0 {
 		ks.reportElement(of, h, name, r)
 	}
 }
 
-func (ks *Keyspace) reportElement(of Tabled, h uint64, name []byte, r data.Ref) {
-	if j := ks.journal; j != nil && Object(of) != j.made {
+func (ks *Keyspace) reportElement(of TableObject, h uint64, name []byte, r data.Ref) {
+	if j := ks.journal; j != nil && Object(of) != j.created {
 		var val []byte
 		if r != 0 {
 			val = ks.Arena.Val(r)
 		}
-		j.part(of, name, val, r != 0)
+		j.addElement(of, name, val, r != 0)
 	}
-	if k := ks.toTell(of); k != nil {
+	if k := ks.keyForObservers(of); k != nil {
 		part := ks.copyElement(name)
 		for _, o := range ks.observers {
 			o.Element(k, of, h, part)
@@ -150,14 +150,14 @@ func (ks *Keyspace) reportElement(of Tabled, h uint64, name []byte, r data.Ref) 
 }
 
 // WillInsert reports that val will be inserted before element i of a large list, or at its end.
-func (ks *Keyspace) WillInsert(of Sequenced, i int, val []byte) {
-	if !ks.reported || of.link().at == 0 {
+func (ks *Keyspace) WillInsert(of ListObject, i int, val []byte) {
+	if !ks.observed || of.link().at == 0 {
 		return
 	}
-	if j := ks.journal; j != nil && Object(of) != j.made {
-		j.inserted(ks, of, i)
+	if j := ks.journal; j != nil && Object(of) != j.created {
+		j.addInsert(ks, of, i)
 	}
-	if k := ks.toTell(of); k != nil {
+	if k := ks.keyForObservers(of); k != nil {
 		part := ks.copyElement(val)
 		for _, o := range ks.observers {
 			o.Inserted(k, of, i, part)
@@ -166,19 +166,19 @@ func (ks *Keyspace) WillInsert(of Sequenced, i int, val []byte) {
 }
 
 // WillRemove reports that n elements of a large list will be removed, from element i on.
-func (ks *Keyspace) WillRemove(of Sequenced, i, n int) {
-	if !ks.reported || of.link().at == 0 || n == 0 {
+func (ks *Keyspace) WillRemove(of ListObject, i, n int) {
+	if !ks.observed || of.link().at == 0 || n == 0 {
 		return
 	}
 	if ks.journal != nil {
-		kept := copies(of, i, n)
-		ks.Undo(func() {
+		kept := cloneElements(of, i, n)
+		ks.AddUndo(func() {
 			for at, val := range kept {
 				of.InsertAt(ks, i+at, val)
 			}
 		})
 	}
-	if k := ks.toTell(of); k != nil {
+	if k := ks.keyForObservers(of); k != nil {
 		for _, o := range ks.observers {
 			o.Removed(k, of, i, n)
 		}
@@ -186,15 +186,15 @@ func (ks *Keyspace) WillRemove(of Sequenced, i, n int) {
 }
 
 // WillReplace reports that element i of a large list will become val.
-func (ks *Keyspace) WillReplace(of Sequenced, i int, val []byte) {
-	if !ks.reported || of.link().at == 0 {
+func (ks *Keyspace) WillReplace(of ListObject, i int, val []byte) {
+	if !ks.observed || of.link().at == 0 {
 		return
 	}
 	if ks.journal != nil {
-		old := copies(of, i, 1)[0]
-		ks.Undo(func() { of.ReplaceAt(ks, i, old) })
+		old := cloneElements(of, i, 1)[0]
+		ks.AddUndo(func() { of.ReplaceAt(ks, i, old) })
 	}
-	if k := ks.toTell(of); k != nil {
+	if k := ks.keyForObservers(of); k != nil {
 		part := ks.copyElement(val)
 		for _, o := range ks.observers {
 			o.Replaced(k, of, i, part)
@@ -203,7 +203,7 @@ func (ks *Keyspace) WillReplace(of Sequenced, i int, val []byte) {
 }
 
 // copies returns copies of n elements from element i on.
-func copies(of Sequenced, i, n int) [][]byte {
+func cloneElements(of ListObject, i, n int) [][]byte {
 	kept := make([][]byte, 0, n)
 	of.Items(i, func(text []byte) bool {
 		kept = append(kept, slices.Clone(text))

@@ -11,7 +11,7 @@ import (
 // not. It ignores the time of the last access. Of values with more than limit elements, or bytes, it compares
 // the length only.
 func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
-	a, b := ks.record(k), other.record(k)
+	a, b := ks.lookup(k), other.lookup(k)
 	switch {
 	case a == 0 && b == 0:
 		return ""
@@ -37,12 +37,12 @@ func (ks *Keyspace) length(r data.Ref) int {
 
 func (ks *Keyspace) sameValue(other *Keyspace, a, b data.Ref) (same bool) {
 	switch o := ks.Object(a).(type) {
-	case Sequenced:
-		return sameList(o, other.Object(b).(Sequenced))
-	case Parted:
-		return sameParts(o, other.Object(b).(Parted))
-	case Tabled:
-		copied := other.Object(b).(Tabled)
+	case ListObject:
+		return sameList(o, other.Object(b).(ListObject))
+	case OrderedObject:
+		return sameParts(o, other.Object(b).(OrderedObject))
+	case TableObject:
+		copied := other.Object(b).(TableObject)
 		same = o.Len() == copied.Len()
 		o.Table().Each(func(r data.Ref) bool {
 			name := ks.Arena.Key(r)
@@ -55,7 +55,7 @@ func (ks *Keyspace) sameValue(other *Keyspace, a, b data.Ref) (same bool) {
 	return bytes.Equal(ks.Arena.Val(a), other.Arena.Val(b))
 }
 
-func sameList(a, b Sequenced) bool {
+func sameList(a, b ListObject) bool {
 	if a.Len() != b.Len() || a.Fill() != b.Fill() {
 		return false
 	}
@@ -84,7 +84,7 @@ func (ks *Keyspace) Differences(other *Keyspace, limit int) string {
 		if a, b := ks.Volatile(db), other.Volatile(db); a != b {
 			return fmt.Sprintf("database %d: %d keys that expire, in the copy %d", db, a, b)
 		}
-		for _, k := range ks.names(db) {
+		for _, k := range ks.allKeys(db) {
 			if d := ks.Difference(other, &k, limit); d != "" {
 				return d
 			}

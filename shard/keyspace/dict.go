@@ -14,7 +14,7 @@ type Dict struct {
 	kind  Kind
 }
 
-var _ Tabled = (*Dict)(nil)
+var _ TableObject = (*Dict)(nil)
 
 // NewDict returns an empty hash or set whose memory is in ks.
 func NewDict(ks *Keyspace, kind Kind) *Dict {
@@ -33,7 +33,7 @@ func (*Dict) Encoding() string { return "hashtable" }
 func (d *Dict) Len() int { return d.table.Len() }
 
 // sampled is from how many records MemBytes estimates the memory of all.
-const sampled = 64
+const memSampleSize = 64
 
 // MemBytes implements Object. Like Redis, it estimates the size of the records from the first ones.
 func (d *Dict) MemBytes() int64 {
@@ -41,7 +41,7 @@ func (d *Dict) MemBytes() int64 {
 	d.table.Each(func(r data.Ref) bool {
 		seen++
 		bytes += d.ks.Arena.Bytes(r)
-		return seen < sampled
+		return seen < memSampleSize
 	})
 	return int64(unsafe.Sizeof(*d)) + d.table.MemBytes() + bytes*int64(d.table.Len())/max(seen, 1)
 }
@@ -64,7 +64,7 @@ func (d *Dict) Each(f func(name, val []byte) bool) {
 }
 
 // Fill is Add for a Dict that no key has yet, without a report of the change.
-func (d *Dict) Fill(name, val []byte) (added bool) {
+func (d *Dict) AddUnobserved(name, val []byte) (added bool) {
 	sum := d.ks.HashOf(name)
 	if d.table.Find(d.ks.Arena, sum, name) != 0 {
 		return false

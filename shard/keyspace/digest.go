@@ -51,17 +51,17 @@ func (ks *Keyspace) digestValue(r data.Ref) (sum uint64) {
 	}
 	part := func(name, val []byte) { sum += xxh3.HashSeed(val, ks.HashOf(name)) }
 	switch o := o.(type) {
-	case Sequenced:
+	case ListObject:
 		o.Items(0, func(text []byte) bool {
 			sum = xxh3.HashSeed(text, sum)
 			return true
 		})
-	case Parted:
+	case OrderedObject:
 		o.Parts(nil, func(name, val []byte) bool {
 			part(name, val)
 			return true
 		})
-	case Tabled:
+	case TableObject:
 		o.Table().Each(func(e data.Ref) bool {
 			part(ks.Arena.Key(e), ks.Arena.Val(e))
 			return true

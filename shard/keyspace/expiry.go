@@ -18,7 +18,7 @@ func (ks *Keyspace) ExpiredTotal() uint64 { return ks.expired }
 // ExpireSome checks about n keys with an expiry, from where the last call stopped. It removes those that have
 // expired, and returns how many. It leaves out keys for which skip returns true, as a saga has locked them.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
-	if ks.ActiveExpiryOff || ks.Paused || ks.aging.NoExpiry {
+	if ks.ActiveExpiryOff || ks.Paused || ks.accessPolicy.NoExpiry {
 		return 0
 	}
 	volatile := 0
@@ -37,11 +37,11 @@ func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 
 func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) {
 	d := &ks.dbs[db]
-	ks.due = ks.due[:0]
+	ks.expiredScratch = ks.expiredScratch[:0]
 	var left, alive int64
-	next, done := d.volatile.Scan(ks.Arena, ks.hash, d.sweep, n, func(r data.Ref) {
+	next, done := d.volatile.Scan(ks.Arena, ks.hash, d.expiryCursor, n, func(r data.Ref) {
 		if ttl := ks.Arena.Expiry(r) - ks.now; ttl <= 0 {
-			ks.due = append(ks.due, r)
+			ks.expiredScratch = append(ks.expiredScratch, r)
 		} else {
 			left += ttl
 			alive++
@@ -53,8 +53,8 @@ func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) 
 	if done {
 		next = 0
 	}
-	d.sweep = next
-	for _, r := range ks.due {
+	d.expiryCursor = next
+	for _, r := range ks.expiredScratch {
 		if k := ks.keyOf(db, r); !skip(&k) {
 			ks.expire(&k, r)
 			expired++
@@ -74,9 +74,9 @@ func (ks *Keyspace) AverageTTL(db int) int64 {
 
 // EndBy makes Peek, Find and Due treat only keys as expired that had expired by then, until restore is called.
 // So a saga that reads its locked keys several times sees the same each time.
-func (ks *Keyspace) EndBy(then int64) (restore func()) {
-	ks.ended = min(then, ks.now)
-	return func() { ks.ended = ks.now }
+func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
+	ks.expiryCutoff = min(cutoff, ks.now)
+	return func() { ks.expiryCutoff = ks.now }
 }
 
 // ScanExpiring is Scan that removes the expired keys which it passes. The caller has locked all keys.

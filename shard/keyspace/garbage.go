@@ -10,16 +10,16 @@ type garbage interface {
 
 // promptElements is up to how many elements an object is freed at once. That is about as much work as an
 // ordinary command.
-const promptElements = 64
+const freeInlineElements = 64
 
 func (ks *Keyspace) discardObject(o Object) {
-	if o.Len() > promptElements || !o.Release(promptElements) {
+	if o.Len() > freeInlineElements || !o.Release(freeInlineElements) {
 		ks.garbage = append(ks.garbage, o)
 	}
 }
 
 // Garbage tells whether Collect has work.
-func (ks *Keyspace) Garbage() bool { return len(ks.garbage) > 0 }
+func (ks *Keyspace) HasGarbage() bool { return len(ks.garbage) > 0 }
 
 // GarbageLen returns how many large values wait to be freed.
 func (ks *Keyspace) GarbageLen() int { return len(ks.garbage) }
@@ -37,7 +37,7 @@ func (ks *Keyspace) Collect(n int) {
 		ks.garbage = append(ks.garbage, g)
 		return
 	}
-	if dead, ok := g.(*deadDB); ok {
+	if dead, ok := g.(*flushedDB); ok {
 		ks.collected += uint64(dead.db.keys)
 	} else {
 		ks.collected++
@@ -53,35 +53,35 @@ func (ks *Keyspace) Flush(n int) (keys int) {
 	for _, o := range ks.observers {
 		o.Flushed(n)
 	}
-	ks.willCount(n)
+	ks.willChangeCount(n)
 	old := *d
 	*d = db{}
-	dead := &deadDB{ks: ks, db: old}
+	dead := &flushedDB{ks: ks, db: old}
 	if ks.journal == nil {
 		ks.garbage = append(ks.garbage, dead)
 		return old.keys
 	}
-	ks.Undo(func() {
-		for _, k := range ks.names(n) {
+	ks.AddUndo(func() {
+		for _, k := range ks.allKeys(n) {
 			ks.erase(&k)
 		}
 		for _, o := range ks.observers {
 			o.Flushed(n)
 		}
-		ks.willCount(n)
+		ks.willChangeCount(n)
 		ks.dbs[n] = dead.db
 		if len(ks.observers) > 0 {
-			for _, k := range ks.names(n) {
-				ks.tell(Observer.Key, &k)
+			for _, k := range ks.allKeys(n) {
+				ks.notify(Observer.Key, &k)
 			}
 		}
 	})
-	ks.journal.kept = append(ks.journal.kept, dead)
+	ks.journal.replaced = append(ks.journal.replaced, dead)
 	return old.keys
 }
 
 // names returns all keys of a database.
-func (ks *Keyspace) names(db int) []Key {
+func (ks *Keyspace) allKeys(db int) []Key {
 	var names []Key
 	tables, all := ks.dbs[db].tables, ks.Len(db)
 	for i := 0; i < len(tables) && len(names) < all; i++ {
@@ -98,7 +98,7 @@ func (ks *Keyspace) names(db int) []Key {
 
 // deadDB frees the records and objects of a flushed database. It is an Object
 // so that a journal can keep it.
-type deadDB struct {
+type flushedDB struct {
 	Link
 	ks   *Keyspace
 	db   db
@@ -107,25 +107,25 @@ type deadDB struct {
 	refs []data.Ref
 }
 
-func (*deadDB) Kind() Kind       { return String }
-func (*deadDB) Encoding() string { return "" }
-func (d *deadDB) Len() int       { return d.db.keys }
-func (*deadDB) MemBytes() int64  { return 0 }
+func (*flushedDB) Kind() Kind       { return String }
+func (*flushedDB) Encoding() string { return "" }
+func (d *flushedDB) Len() int       { return d.db.keys }
+func (*flushedDB) MemBytes() int64  { return 0 }
 
 // wholeSegments is from how many records on a table's Scan reads whole segments.
-const wholeSegments = 512
+const wholeSegmentScanSize = 512
 
 // Release frees the records and objects of the tables, segment by segment. Scan needs the keys of a
 // segment's records, so they are freed after it.
-func (d *deadDB) Release(n int) bool {
+func (d *flushedDB) Release(n int) bool {
 	d.db.volatile.Clear(d.ks.Arena)
-	for n = max(n, wholeSegments); n > 0 && d.slot < len(d.db.tables); {
+	for n = max(n, wholeSegmentScanSize); n > 0 && d.slot < len(d.db.tables); {
 		t := &d.db.tables[d.slot]
 		d.refs = d.refs[:0]
-		next, done := t.Scan(d.ks.Arena, d.ks.hash, d.pos, wholeSegments, func(r data.Ref) { d.refs = append(d.refs, r) })
+		next, done := t.Scan(d.ks.Arena, d.ks.hash, d.pos, wholeSegmentScanSize, func(r data.Ref) { d.refs = append(d.refs, r) })
 		for _, r := range d.refs {
 			if d.ks.isLinked(r) {
-				d.ks.discardObject(d.ks.takeObject(r))
+				d.ks.discardObject(d.ks.detachObject(r))
 			}
 			d.ks.Arena.Free(r)
 		}

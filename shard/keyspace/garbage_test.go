@@ -21,7 +21,7 @@ func TestFlushFreesLargeValues(t *testing.T) {
 	for range 1000 {
 		ks.Collect(300)
 	}
-	if ks.Garbage() {
+	if ks.HasGarbage() {
 		t.Error("garbage is left")
 	}
 	for i, b := range large {

@@ -13,7 +13,7 @@ func (ks *Keyspace) AppendImage(dst []byte, r data.Ref) []byte {
 // PutImage sets the key to the value of an image, of which it keeps no part. It panics if the image is
 // malformed, as all images come from this program.
 func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64) {
-	m := Import{ks: ks, makers: makers, in: cutter{rest: image[1:]}}
+	m := Import{ks: ks, makers: makers, in: opReader{rest: image[1:]}}
 	a, ok := formOf(image[0])
 	a.expiry = expiry
 	var content []byte
@@ -27,11 +27,11 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 
 // AppendSmall appends the image of a key's value, nothing if there is none, and returns its expiry. It changes nothing, even if
 // that is over. ok is false if the value is not in the key's record, or has more than most bytes.
-func AppendSmall(dst []byte, ks *Keyspace, k *Key, most int) (image []byte, expiry int64, ok bool) {
-	switch r := ks.record(k); {
+func AppendSmallImage(dst []byte, ks *Keyspace, k *Key, maxBytes int) (image []byte, expiry int64, ok bool) {
+	switch r := ks.lookup(k); {
 	case r == 0:
 		return dst, 0, true
-	case ks.Object(r) != nil || len(ks.Arena.Val(r)) > most:
+	case ks.Object(r) != nil || len(ks.Arena.Val(r)) > maxBytes:
 		return dst, 0, false
 	default:
 		return ks.AppendImage(dst, r), ks.Expiry(r), true

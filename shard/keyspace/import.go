@@ -15,21 +15,21 @@ import (
 // is empty at first. They come from the network. Its changes are reported as all others are. After an error of malformed operations the keyspace must not
 // be used. Memory is allocated for received data only, never for announced lengths.
 type Import struct {
-	ks     *Keyspace
-	makers *Makers
-	in     cutter
-	at     opened
-	run    []putting // see put
-	keys   int
+	ks      *Keyspace
+	makers  *Makers
+	in      opReader
+	current openValue
+	puts    []pendingPut // see put
+	keys    int
 }
 
 // opened is the key of operations on parts of a value.
-type opened struct {
+type openValue struct {
 	key   Key // owns its name
 	kind  Kind
-	table Named
-	list  Sequenced
-	is    bool
+	table NamedObject
+	list  ListObject
+	valid bool
 }
 
 const (
@@ -42,7 +42,7 @@ const (
 
 var (
 	errMalformed = errors.New("keyspace: malformed operations")
-	errTooMuch   = errors.New("keyspace: more data than a shard holds")
+	errShardFull = errors.New("keyspace: more data than a shard holds")
 )
 
 // NewImport begins an import into ks.
@@ -53,17 +53,17 @@ func (m *Import) Keys() int { return m.keys }
 
 // Apply carries out operations.
 func (m *Import) Apply(ops []byte) error {
-	m.in = cutter{rest: ops}
+	m.in = opReader{rest: ops}
 	for len(m.in.rest) > 0 {
 		op := m.in.byte()
-		if !m.do(op) || m.in.bad {
-			if op == opCount && m.at.is && !m.in.bad {
-				return fmt.Errorf("%w: %q has an element twice", errMalformed, m.at.key.Name)
+		if !m.applyOp(op) || m.in.bad {
+			if op == opCount && m.current.valid && !m.in.bad {
+				return fmt.Errorf("%w: %q has an element twice", errMalformed, m.current.key.Name)
 			}
 			return fmt.Errorf("%w: operation %d", errMalformed, op)
 		}
 		if m.ks.Arena.Exhausted() {
-			return errTooMuch
+			return errShardFull
 		}
 	}
 	m.ks.Collect(importCollect)
@@ -71,14 +71,14 @@ func (m *Import) Apply(ops []byte) error {
 }
 
 // Finish ends the import, once all operations were carried out.
-func (m *Import) Finish() { m.leave() }
+func (m *Import) Finish() { m.closeCurrent() }
 
-func (m *Import) do(op byte) bool {
+func (m *Import) applyOp(op byte) bool {
 	switch op {
 	case opDatabases:
-		return m.databases()
+		return m.remapDatabases()
 	case opDelete:
-		m.leave()
+		m.closeCurrent()
 		if k, ok := m.key(); ok {
 			m.ks.erase(&k)
 			return true
@@ -96,19 +96,19 @@ func (m *Import) do(op byte) bool {
 		return m.open()
 	}
 	switch {
-	case !m.at.is:
+	case !m.current.valid:
 		return false
-	case m.at.table != nil:
+	case m.current.table != nil:
 		return m.element(op)
-	case m.at.list != nil:
+	case m.current.list != nil:
 		return m.item(op)
 	}
 	return m.stringPart(op)
 }
 
 // databases exchanges and empties databases.
-func (m *Import) databases() bool {
-	m.leave()
+func (m *Import) remapDatabases() bool {
+	m.closeCurrent()
 	from := m.in.bytes(Databases)
 	if m.in.bad {
 		return false
@@ -116,7 +116,7 @@ func (m *Import) databases() bool {
 	var named [Databases]bool
 	for _, n := range from {
 		switch {
-		case n == nowhere:
+		case n == emptyDB:
 		case n >= Databases || named[n]:
 			return false
 		default:
@@ -136,9 +136,9 @@ func (m *Import) databases() bool {
 
 // arrange gives each database the place that from says. Those that are empty take the other places.
 func (m *Import) arrange(from, empty []byte) {
-	at := identity // by place: the database that is there now
+	at := identityMapping // by place: the database that is there now
 	for i, n := range from {
-		if n == nowhere {
+		if n == emptyDB {
 			n, empty = empty[0], empty[1:]
 		}
 		if j := bytes.IndexByte(at[:], n); j != i {
@@ -185,7 +185,7 @@ func formOf(t byte) (a attributes, ok bool) {
 }
 
 // putting is an opPut that was read but not carried out yet.
-type putting struct {
+type pendingPut struct {
 	attributes
 	key     Key
 	content []byte // nil for elements, which are still to be read
@@ -193,10 +193,10 @@ type putting struct {
 
 // put carries out an opPut, and others that follow it: the memory for their lookups is prefetched together.
 func (m *Import) put() bool {
-	m.leave()
-	m.run = m.run[:0]
+	m.closeCurrent()
+	m.puts = m.puts[:0]
 	for {
-		var p putting
+		var p pendingPut
 		var ok bool
 		if p.key, ok = m.key(); ok {
 			p.attributes, ok = m.attributes()
@@ -209,22 +209,22 @@ func (m *Import) put() bool {
 		if whole {
 			p.content = m.in.text()
 		}
-		m.run = append(m.run, p)
-		if !whole || len(m.run) == MaxPrefetch || len(m.in.rest) == 0 || m.in.rest[0] != opPut {
+		m.puts = append(m.puts, p)
+		if !whole || len(m.puts) == MaxPrefetch || len(m.in.rest) == 0 || m.in.rest[0] != opPut {
 			break
 		}
 		m.in.rest = m.in.rest[1:]
 	}
-	if len(m.run) > 1 {
-		for i := range m.run {
-			m.ks.PrefetchGroup(&m.run[i].key)
+	if len(m.puts) > 1 {
+		for i := range m.puts {
+			m.ks.PrefetchGroup(&m.puts[i].key)
 		}
-		for i := range m.run {
-			m.ks.PrefetchRecord(&m.run[i].key)
+		for i := range m.puts {
+			m.ks.PrefetchRecord(&m.puts[i].key)
 		}
 	}
-	for i := range m.run {
-		p := &m.run[i]
+	for i := range m.puts {
+		p := &m.puts[i]
 		r := m.putValue(&p.key, p.attributes, p.content)
 		if r == 0 {
 			return false
@@ -246,17 +246,17 @@ func (m *Import) putValue(k *Key, a attributes, content []byte) data.Ref {
 		if packed := m.makers[a.kind].Packed; packed == nil || !packed(content) {
 			return 0
 		}
-		return m.ks.PutPacked(k, m.ks.record(k), a.kind, content, a.expiry)
+		return m.ks.PutPacked(k, m.ks.lookup(k), a.kind, content, a.expiry)
 	}
 	return m.putObject(k, a)
 }
 
 func (m *Import) rename() bool {
-	m.leave()
+	m.closeCurrent()
 	from, ok := m.key()
 	to, fits := m.key()
-	r := m.ks.record(&from)
-	if !ok || !fits || r == 0 || m.ks.record(&to) != 0 {
+	r := m.ks.lookup(&from)
+	if !ok || !fits || r == 0 || m.ks.lookup(&to) != 0 {
 		return false
 	}
 	m.ks.Move(&from, r, &to)
@@ -264,10 +264,10 @@ func (m *Import) rename() bool {
 }
 
 func (m *Import) expire() bool {
-	m.leave()
+	m.closeCurrent()
 	k, ok := m.key()
 	at := m.in.number()
-	r := m.ks.record(&k)
+	r := m.ks.lookup(&k)
 	if !ok || m.in.bad || at > math.MaxInt64 || r == 0 {
 		return false
 	}
@@ -279,7 +279,7 @@ func (m *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 	if a.form == Int && len(val) != intBytes {
 		return 0
 	}
-	r := m.ks.put(k, m.ks.record(k), tag(String, a.form), len(val), a.expiry)
+	r := m.ks.put(k, m.ks.lookup(k), tag(String, a.form), len(val), a.expiry)
 	bulk.Copy(m.ks.Arena.Val(r), val)
 	return r
 }
@@ -293,17 +293,17 @@ func (m *Import) putObject(k *Key, a attributes) data.Ref {
 	var ok bool
 	switch {
 	case maker.List != nil:
-		o, ok = m.wholeList(maker)
+		o, ok = m.readList(maker)
 	case maker.Table != nil:
-		o, ok = m.wholeTable(maker)
+		o, ok = m.readTable(maker)
 	}
 	if !ok || o.Len() == 0 {
 		return 0
 	}
-	return m.ks.PutObject(k, m.ks.record(k), o, a.expiry)
+	return m.ks.PutObject(k, m.ks.lookup(k), o, a.expiry)
 }
 
-func (m *Import) wholeList(maker *Maker) (Object, bool) {
+func (m *Import) readList(maker *Maker) (Object, bool) {
 	l := maker.List(m.fill())
 	for n := m.in.number(); n > 0 && !m.in.bad; n-- {
 		if text := m.in.text(); !m.in.bad {
@@ -315,7 +315,7 @@ func (m *Import) wholeList(maker *Maker) (Object, bool) {
 
 func (m *Import) fill() int { return int(int32(m.in.number())) }
 
-func (m *Import) wholeTable(maker *Maker) (Object, bool) {
+func (m *Import) readTable(maker *Maker) (Object, bool) {
 	t := maker.Table(m.ks)
 	for n := m.in.number(); n > 0 && !m.in.bad; n-- {
 		name, val := m.in.text(), m.in.text()

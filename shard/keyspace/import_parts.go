@@ -6,7 +6,7 @@ import "github.com/troupedb/troupe/shard/data/bulk"
 
 // open begins operations on parts of a key's value. The present value stays unless opOpen says that it begins anew.
 func (m *Import) open() bool {
-	m.leave()
+	m.closeCurrent()
 	k, ok := m.key()
 	if !ok {
 		return false
@@ -23,7 +23,7 @@ func (m *Import) open() bool {
 	if m.in.bad || a.kind != String && maker.List == nil && maker.Table == nil {
 		return false
 	}
-	r := m.ks.record(&k)
+	r := m.ks.lookup(&k)
 	if r != 0 && (fresh || m.ks.Kind(r) != a.kind) {
 		m.ks.Remove(&k, r)
 		r = 0
@@ -31,7 +31,7 @@ func (m *Import) open() bool {
 	if r == 0 {
 		m.create(&k, a, maker, fill)
 	}
-	return m.enter(k.clone(), a)
+	return m.setCurrent(k.clone(), a)
 }
 
 // create gives the key an empty value.
@@ -47,17 +47,17 @@ func (m *Import) create(k *Key, a attributes, maker *Maker, fill int) {
 	}
 }
 
-func (m *Import) enter(k Key, a attributes) bool {
-	m.ks.SetExpiry(&k, m.ks.record(&k), a.expiry)
-	r := m.ks.record(&k)
+func (m *Import) setCurrent(k Key, a attributes) bool {
+	m.ks.SetExpiry(&k, m.ks.lookup(&k), a.expiry)
+	r := m.ks.lookup(&k)
 	m.ks.Arena.SetClock(r, a.clock)
-	m.at = opened{key: k, kind: a.kind, is: true}
+	m.current = openValue{key: k, kind: a.kind, valid: true}
 	if a.kind == String {
 		if m.ks.IsInt(r) {
 			return false
 		}
 		if t := tag(String, a.form); m.ks.Arena.Tag(r) != t {
-			if m.ks.reported {
+			if m.ks.observed {
 				m.ks.willChange(&k, r)
 			}
 			m.ks.Arena.SetTag(r, t)
@@ -65,48 +65,48 @@ func (m *Import) enter(k Key, a attributes) bool {
 		return true
 	}
 	o := m.ks.Object(r) // nil for a small collection
-	m.at.list, _ = o.(Sequenced)
-	m.at.table, _ = o.(Named)
+	m.current.list, _ = o.(ListObject)
+	m.current.table, _ = o.(NamedObject)
 	return o != nil
 }
 
 // leave ends the operations on a key. If its value has no elements it removes the key, which the next element
 // creates again.
-func (m *Import) leave() {
-	if !m.at.is {
+func (m *Import) closeCurrent() {
+	if !m.current.valid {
 		return
 	}
-	if r := m.ks.record(&m.at.key); r != 0 && m.ks.isLinked(r) && m.ks.Object(r).Len() == 0 {
-		m.ks.Remove(&m.at.key, r)
+	if r := m.ks.lookup(&m.current.key); r != 0 && m.ks.isLinked(r) && m.ks.Object(r).Len() == 0 {
+		m.ks.Remove(&m.current.key, r)
 	}
-	m.at = opened{}
+	m.current = openValue{}
 }
 
 func (m *Import) stringPart(op byte) bool {
 	from, part := m.in.index(maxText), m.in.text()
-	r := m.ks.record(&m.at.key)
+	r := m.ks.lookup(&m.current.key)
 	had := len(m.ks.Arena.Val(r))
 	if op != opBytes || m.in.bad || from > had || from+len(part) > maxText {
 		return false
 	}
 	t, to := m.ks.Arena.Tag(r), from+len(part)
-	bulk.Copy(m.ks.EditString(&m.at.key, r, from, to)[from:], part)
-	m.ks.Arena.SetTag(m.ks.record(&m.at.key), t)
+	bulk.Copy(m.ks.EditString(&m.current.key, r, from, to)[from:], part)
+	m.ks.Arena.SetTag(m.ks.lookup(&m.current.key), t)
 	return true
 }
 
 func (m *Import) element(op byte) bool {
 	if op == opCount {
-		return m.in.number() == uint64(m.at.table.Len())
+		return m.in.number() == uint64(m.current.table.Len())
 	}
 	name := m.in.text()
 	switch op {
 	case opElement:
 		val := m.in.text()
-		return !m.in.bad && m.at.table.Put(name, val)
+		return !m.in.bad && m.current.table.Put(name, val)
 	case opDrop:
 		if !m.in.bad {
-			m.at.table.Drop(name)
+			m.current.table.Drop(name)
 		}
 		return true
 	}
@@ -114,7 +114,7 @@ func (m *Import) element(op byte) bool {
 }
 
 func (m *Import) item(op byte) bool {
-	l := m.at.list
+	l := m.current.list
 	switch op {
 	case opItem:
 		if text := m.in.text(); !m.in.bad {

@@ -7,39 +7,39 @@ import "github.com/troupedb/troupe/shard/data"
 // objects until it is cleared. The saga's keys are locked meanwhile, so that nobody else changes
 // them.
 type Journal struct {
-	undo     []undo
-	bytes    []byte   // names and values of the entries
-	others   []func() // functions of entries of the kind undoOther
-	elements []Named  // the values that have changed elements
-	kept     []Object
-	held     []*data.Extent // with large strings as they were
-	run      *inserts       // the last entry, if it is one, or nil
+	undo        []undoEntry
+	bytes       []byte        // names and values of the entries
+	funcs       []func()      // functions of entries of the kind undoOther
+	elements    []NamedObject // the values that have changed elements
+	replaced    []Object
+	extents     []*data.Extent // with large strings as they were
+	lastInserts *insertRun     // the last entry, if it is one, or nil
 	// made is a value that has come into being since the journal began. Its elements need no entries, as its key
 	// has one from before.
-	made Object
+	created Object
 }
 
 // inserts is an entry for elements that were inserted next to each other in a large list.
-type inserts struct {
-	of    Sequenced
+type insertRun struct {
+	of    ListObject
 	at, n int
 	entry int // index in the journal
 }
 
 // undo is an entry, which undoes one change. It has no pointers, so that it costs the garbage collector
 // nothing: most calls are never undone.
-type undo struct {
-	hash   uint64
-	expiry int64
-	from   int // position of the name in the journal's bytes; the value follows it
-	name   int32
-	val    int32
-	clock  uint32 // or the index in elements or others
-	slot   uint16
-	db     uint8
-	tag    byte
-	kind   undoKind
-	was    bool // the element existed, or the key did as a string or a small collection
+type undoEntry struct {
+	hash    uint64
+	expiry  int64
+	from    int // position of the name in the journal's bytes; the value follows it
+	name    int32
+	val     int32
+	clock   uint32 // or the index in elements or others
+	slot    uint16
+	db      uint8
+	tag     byte
+	kind    undoKind
+	existed bool // the element existed, or the key did as a string or a small collection
 }
 
 type undoKind uint8
@@ -47,49 +47,49 @@ type undoKind uint8
 const (
 	undoKey     undoKind = iota // restores a key
 	undoElement                 // restores an element of elements[clock]
-	undoOther                   // calls others[clock]
+	undoFunc                    // calls others[clock]
 )
 
 // Record makes j the journal of the changes that follow; nil: they have none.
-func (ks *Keyspace) Record(j *Journal) {
-	ks.journal, ks.reported = j, j != nil || len(ks.observers) > 0
+func (ks *Keyspace) SetJournal(j *Journal) {
+	ks.journal, ks.observed = j, j != nil || len(ks.observers) > 0
 }
 
 // Journaling tells whether there is a journal, so that changes outside of the data need Undo.
 func (ks *Keyspace) Journaling() bool { return ks.journal != nil }
 
 // Undo adds a function to the journal that undoes a change outside of the data.
-func (ks *Keyspace) Undo(f func()) {
+func (ks *Keyspace) AddUndo(f func()) {
 	j := ks.journal
-	j.undo = append(j.undo, undo{kind: undoOther, clock: uint32(len(j.others))})
-	j.others = append(j.others, f)
+	j.undo = append(j.undo, undoEntry{kind: undoFunc, clock: uint32(len(j.funcs))})
+	j.funcs = append(j.funcs, f)
 }
 
 // Rollback undoes everything in j.
 func (ks *Keyspace) Rollback(j *Journal) {
 	was := ks.journal
-	ks.Record(nil)
+	ks.SetJournal(nil)
 	for i := len(j.undo) - 1; i >= 0; i-- {
 		switch u := &j.undo[i]; {
-		case u.kind == undoOther:
-			j.others[u.clock]()
+		case u.kind == undoFunc:
+			j.funcs[u.clock]()
 		case u.kind == undoKey:
 			ks.restore(u, j)
-		case u.was:
-			j.elements[u.clock].Put(j.texts(u))
+		case u.existed:
+			j.elements[u.clock].Put(j.nameAndValue(u))
 		default:
-			name, _ := j.texts(u)
+			name, _ := j.nameAndValue(u)
 			j.elements[u.clock].Drop(name)
 		}
 	}
-	ks.Record(was)
+	ks.SetJournal(was)
 	// The kept objects are in use again, so they are no garbage.
 	j.clear()
 }
 
 // Forget makes the changes in j final.
-func (ks *Keyspace) Forget(j *Journal) {
-	for _, o := range j.kept {
+func (ks *Keyspace) Commit(j *Journal) {
+	for _, o := range j.replaced {
 		ks.discardObject(o)
 	}
 	j.clear()
@@ -97,55 +97,55 @@ func (ks *Keyspace) Forget(j *Journal) {
 
 // How many entries and bytes a journal may have had for its memory to be used again.
 const (
-	reusedEntries = 256
-	reusedBytes   = 16 << 10
+	maxReusedEntries = 256
+	maxReusedBytes   = 16 << 10
 )
 
 func (j *Journal) clear() {
-	for _, e := range j.held {
+	for _, e := range j.extents {
 		e.Release()
 	}
-	j.made, j.held = nil, nil
-	if cap(j.undo) > reusedEntries || cap(j.bytes) > reusedBytes {
+	j.created, j.extents = nil, nil
+	if cap(j.undo) > maxReusedEntries || cap(j.bytes) > maxReusedBytes {
 		*j = Journal{}
 		return
 	}
-	if len(j.others)+len(j.elements)+len(j.kept) > 0 {
-		clear(j.others)
+	if len(j.funcs)+len(j.elements)+len(j.replaced) > 0 {
+		clear(j.funcs)
 		clear(j.elements)
-		clear(j.kept)
-		j.others, j.elements, j.kept, j.run = j.others[:0], j.elements[:0], j.kept[:0], nil
+		clear(j.replaced)
+		j.funcs, j.elements, j.replaced, j.lastInserts = j.funcs[:0], j.elements[:0], j.replaced[:0], nil
 	}
 	j.undo, j.bytes = j.undo[:0], j.bytes[:0]
 }
 
 // inserted records that an element is inserted into a large list. Elements next to each other are one
 // entry.
-func (j *Journal) inserted(ks *Keyspace, of Sequenced, i int) {
-	if r := j.run; r != nil && r.entry == len(j.undo)-1 && r.of == of && r.at <= i && i <= r.at+r.n {
+func (j *Journal) addInsert(ks *Keyspace, of ListObject, i int) {
+	if r := j.lastInserts; r != nil && r.entry == len(j.undo)-1 && r.of == of && r.at <= i && i <= r.at+r.n {
 		r.n++
 		return
 	}
-	r := &inserts{of: of, at: i, n: 1, entry: len(j.undo)}
-	j.run = r
-	ks.Undo(func() { r.of.RemoveAt(ks, r.at, r.n) })
+	r := &insertRun{of: of, at: i, n: 1, entry: len(j.undo)}
+	j.lastInserts = r
+	ks.AddUndo(func() { r.of.RemoveAt(ks, r.at, r.n) })
 }
 
 // part adds an entry that brings back the value of an element, or that there was none.
-func (j *Journal) part(of Named, name, val []byte, was bool) {
-	j.add(undo{kind: undoElement, clock: uint32(len(j.elements)), was: was}, name, val)
+func (j *Journal) addElement(of NamedObject, name, val []byte, was bool) {
+	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), existed: was}, name, val)
 	j.elements = append(j.elements, of)
 }
 
 // add adds an entry with copies of a name and a value.
-func (j *Journal) add(u undo, name, val []byte) {
+func (j *Journal) add(u undoEntry, name, val []byte) {
 	u.from, u.name, u.val = len(j.bytes), int32(len(name)), int32(len(val))
 	j.bytes = append(append(j.bytes, name...), val...)
 	j.undo = append(j.undo, u)
 }
 
 // texts returns the name and the value of an entry.
-func (j *Journal) texts(u *undo) (name, val []byte) {
+func (j *Journal) nameAndValue(u *undoEntry) (name, val []byte) {
 	b := j.bytes[u.from : u.from+int(u.name)+int(u.val)]
 	return b[:u.name:u.name], b[u.name:]
 }
@@ -160,17 +160,17 @@ func (j *Journal) Empty() bool { return len(j.undo) == 0 }
 const largeUndo = 64 << 10
 
 // remember adds the key's present state to the journal, before the key is changed or removed.
-func (ks *Keyspace) remember(k *Key, r data.Ref) {
-	u := undo{hash: k.Hash, slot: k.Slot, db: k.DB}
+func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
+	u := undoEntry{hash: k.Hash, slot: k.Slot, db: k.DB}
 	if r == 0 {
 		ks.journal.add(u, k.Name, nil)
 		return
 	}
 	if ks.isLinked(r) {
-		ks.rememberObject(k, r)
+		ks.journalObject(k, r)
 		return
 	}
-	u.was, u.expiry, u.tag, u.clock = true, ks.Arena.Expiry(r), ks.Arena.Tag(r), ks.Arena.Clock(r)
+	u.existed, u.expiry, u.tag, u.clock = true, ks.Arena.Expiry(r), ks.Arena.Tag(r), ks.Arena.Clock(r)
 	val := ks.Arena.Val(r)
 	if len(val) < largeUndo {
 		ks.journal.add(u, k.Name, val)
@@ -179,14 +179,14 @@ func (ks *Keyspace) remember(k *Key, r data.Ref) {
 	if ks.Kind(r) == String { // others are written to where they are: see EditPacked
 		if e := ks.Arena.PinValue(r); e != nil {
 			key, before := k.clone(), u // which would be on the heap for small values, too
-			ks.journal.held = append(ks.journal.held, e)
-			ks.Undo(func() { ks.restoreKey(&key, &before, val) })
+			ks.journal.extents = append(ks.journal.extents, e)
+			ks.AddUndo(func() { ks.restoreKey(&key, &before, val) })
 			return
 		}
 	}
 	own := &Journal{}
 	own.add(u, k.Name, val)
-	ks.Undo(func() { ks.restore(&own.undo[0], own) })
+	ks.AddUndo(func() { ks.restore(&own.undo[0], own) })
 }
 
 // lookBack is how many entries has checks.
@@ -195,10 +195,10 @@ const lookBack = 8
 // has tells whether one of the last entries already has the state of the key. So a script that changes
 // one small collection again and again makes one copy. has stops at an entry with a function, as that
 // may stand for a rename of the key.
-func (j *Journal) has(k *Key) bool {
+func (j *Journal) hasRecentEntry(k *Key) bool {
 	for i := len(j.undo) - 1; i >= max(len(j.undo)-lookBack, 0) && j.undo[i].kind == undoKey; i-- {
 		if u := &j.undo[i]; u.hash == k.Hash && u.db == k.DB {
-			if name, _ := j.texts(u); string(name) == string(k.Name) {
+			if name, _ := j.nameAndValue(u); string(name) == string(k.Name) {
 				return true
 			}
 		}
@@ -207,27 +207,27 @@ func (j *Journal) has(k *Key) bool {
 }
 
 // restore brings a key back to the state in an entry.
-func (ks *Keyspace) restore(u *undo, j *Journal) {
-	name, val := j.texts(u)
+func (ks *Keyspace) restore(u *undoEntry, j *Journal) {
+	name, val := j.nameAndValue(u)
 	ks.restoreKey(&Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u, val)
 }
 
-func (ks *Keyspace) restoreKey(k *Key, u *undo, val []byte) {
-	ks.tell(Observer.Key, k)
+func (ks *Keyspace) restoreKey(k *Key, u *undoEntry, val []byte) {
+	ks.notify(Observer.Key, k)
 	ks.erase(k)
-	if u.was {
+	if u.existed {
 		to := ks.insert(k, u.tag, len(val), u.expiry)
 		ks.Arena.SetClock(to, u.clock)
 		copy(ks.Arena.Val(to), val)
 	}
 }
 
-func (ks *Keyspace) rememberObject(k *Key, r data.Ref) {
+func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 	key, expiry, clock, o := k.clone(), ks.Arena.Expiry(r), ks.Arena.Clock(r), ks.Object(r)
-	ks.Undo(func() {
+	ks.AddUndo(func() {
 		ks.erase(&key)
 		ks.PutObject(&key, 0, o, expiry)
-		ks.Arena.SetClock(ks.record(&key), clock)
+		ks.Arena.SetClock(ks.lookup(&key), clock)
 	})
 }
 
@@ -237,16 +237,16 @@ const shortString = 64
 
 // rememberBytes adds the length of the string in record r, and its bytes from position from on, to the
 // journal, before they are changed.
-func (ks *Keyspace) rememberBytes(k *Key, r data.Ref, bytes []byte, from int) {
+func (ks *Keyspace) journalBytes(k *Key, r data.Ref, bytes []byte, from int) {
 	if len(ks.Arena.Val(r)) <= shortString {
-		ks.remember(k, r)
+		ks.journalKey(k, r)
 		return
 	}
 	key, t, n := k.clone(), ks.Arena.Tag(r), len(ks.Arena.Val(r))
 	was := append([]byte(nil), bytes...)
-	ks.Undo(func() {
-		ks.tell(Observer.Key, &key)
-		r := ks.record(&key)
+	ks.AddUndo(func() {
+		ks.notify(Observer.Key, &key)
+		r := ks.lookup(&key)
 		ks.Arena.SetTag(r, t)
 		copy(ks.resizeString(&key, r, n)[min(from, n):], was)
 	})
@@ -254,7 +254,7 @@ func (ks *Keyspace) rememberBytes(k *Key, r data.Ref, bytes []byte, from int) {
 
 // erase removes the key if it exists.
 func (ks *Keyspace) erase(k *Key) {
-	if r := ks.record(k); r != 0 {
+	if r := ks.lookup(k); r != 0 {
 		ks.Remove(k, r)
 	}
 }
@@ -263,7 +263,7 @@ func (ks *Keyspace) erase(k *Key) {
 // with that.
 func (ks *Keyspace) dispose(o Object) {
 	if ks.journal != nil {
-		ks.journal.kept = append(ks.journal.kept, o)
+		ks.journal.replaced = append(ks.journal.replaced, o)
 		return
 	}
 	ks.discardObject(o)

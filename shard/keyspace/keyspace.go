@@ -87,56 +87,56 @@ type Keyspace struct {
 	// CountLookups makes Find count hits and misses. It is set for commands that only read.
 	CountLookups bool
 	// Untouched makes Find leave the access clock as it is. It is set for commands of clients that say so.
-	Untouched bool
+	NoTouch bool
 	// Counted has a bit for each database whose number of keys may have changed since the
 	// field was last set to zero, and BeforeCount, if not nil, is called before the first.
-	Counted     uint32
-	BeforeCount func()
+	DirtyCounts       uint32
+	BeforeCountChange func()
 
 	counters
 
-	clock uint32
-	aging Aging
+	clock        uint32
+	accessPolicy AccessPolicy
 	// Paused suspends ExpireSome during CLIENT PAUSE. Hiding, which is set for commands that only read then, makes Peek pass over
 	// a key whose time has come and leave it where it is.
-	Paused, Hiding bool
-	uses           uint64 // counted with LFU, as a seed for random numbers
+	Paused, HideExpired bool
+	uses                uint64 // counted with LFU, as a seed for random numbers
 
 	first, count int
 	garbage      []garbage
 	hash         data.Hasher
 	seed         uint64
 	now          int64
-	ended        int64 // keys with an expiry up to then have expired: now, but see EndBy
+	expiryCutoff int64 // keys with an expiry up to then have expired: now, but see EndBy
 	journal      *Journal
 	observers    []Observer
-	reported     bool // there is a journal or an observer
+	observed     bool // there is a journal or an observer
 
 	// Tell, if not nil, is told of each new key, and of each that Find looks for in vain (missed) and would count. It is set while
 	// a command runs.
-	Tell   func(k *Key, missed bool)
-	key    Key    // a copy
-	part   []byte // a copy of an element
-	toldOf Object // the large value of the last report, nil: its key may have changed
-	told   Key    // of toldOf
+	OnNewOrMiss    func(k *Key, missed bool)
+	scratchKey     Key    // a copy
+	scratchElement []byte // a copy of an element
+	cachedObject   Object // the large value of the last report, nil: its key may have changed
+	cachedKey      Key    // of toldOf
 
 	dbs        [Databases]db // PrefetchFields fetches all before, and the first
 	objects    []Object
 	objectFree []uint32
 	// objectIndexBytes is what objects and objectFree have been charged with.
 	objectIndexBytes int64
-	due              []data.Ref // scratch of ExpireSome
-	spare            []byte     // scratch of Spacious
+	expiredScratch   []data.Ref // scratch of ExpireSome
+	packedScratch    []byte     // scratch of Spacious
 }
 
 type db struct {
-	tables   []data.Table // by slot - first; nil until the first key
-	occupied []uint64     // bit set of the tables that are not empty
-	keys     int
-	volatile data.Table // the records that have an expiry
-	sweep    uint64     // where ExpireSome goes on
-	meanTTL  int64      // of the keys that ExpireSome has checked last, in milliseconds
-	shares   shares     // see draw
+	tables       []data.Table // by slot - first; nil until the first key
+	occupied     []uint64     // bit set of the tables that are not empty
+	keys         int
+	volatile     data.Table  // the records that have an expiry
+	expiryCursor uint64      // where ExpireSome goes on
+	meanTTL      int64       // of the keys that ExpireSome has checked last, in milliseconds
+	slotWeights  slotWeights // see draw
 }
 
 // New returns an empty keyspace for count slots from first on. seed is for its hash function.
@@ -172,7 +172,7 @@ func (ks *Keyspace) KeyInSlot(k *Key, db int, in uint16, name []byte) {
 // Advance sets the time, in Unix milliseconds. Time never goes back.
 func (ks *Keyspace) Advance(now int64) {
 	if now > ks.now {
-		ks.now, ks.ended = now, now
+		ks.now, ks.expiryCutoff = now, now
 		ks.clock = uint32(now/1000) & data.ClockMask
 	}
 }
@@ -194,8 +194,8 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 	if r == 0 {
 		return 0
 	}
-	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.ended && !ks.aging.NoExpiry {
-		if !ks.Hiding {
+	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry {
+		if !ks.HideExpired {
 			ks.expire(k, r)
 		}
 		return 0
@@ -204,16 +204,16 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 }
 
 // Stored returns the record of the key, also if it has expired, or 0. It changes nothing.
-func (ks *Keyspace) PeekIncludingExpired(k *Key) data.Ref { return ks.record(k) }
+func (ks *Keyspace) PeekIncludingExpired(k *Key) data.Ref { return ks.lookup(k) }
 
 // Due tells whether the key exists and has expired.
-func (ks *Keyspace) Due(k *Key) bool {
-	r := ks.record(k)
+func (ks *Keyspace) IsExpired(k *Key) bool {
+	r := ks.lookup(k)
 	if r == 0 {
 		return false
 	}
 	at := ks.Arena.Expiry(r)
-	return at != 0 && at <= ks.ended && !ks.aging.NoExpiry
+	return at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry
 }
 
 // Find is Peek that counts as an access.
@@ -221,8 +221,8 @@ func (ks *Keyspace) Find(k *Key) data.Ref {
 	r := ks.Peek(k)
 	if r != 0 {
 		switch {
-		case ks.Untouched:
-		case ks.aging.LFU:
+		case ks.NoTouch:
+		case ks.accessPolicy.LFU:
 			ks.countUse(r)
 		default:
 			ks.Arena.SetClock(r, ks.clock)
@@ -230,8 +230,8 @@ func (ks *Keyspace) Find(k *Key) data.Ref {
 	}
 	if ks.CountLookups {
 		ks.countLookup(r)
-		if r == 0 && ks.Tell != nil {
-			ks.Tell(k, true)
+		if r == 0 && ks.OnNewOrMiss != nil {
+			ks.OnNewOrMiss(k, true)
 		}
 	}
 	return r
@@ -261,11 +261,11 @@ func (ks *Keyspace) Object(r data.Ref) Object {
 func (ks *Keyspace) Expiry(r data.Ref) int64 { return ks.Arena.Expiry(r) }
 
 // willCount is called before the number of a database's keys changes.
-func (ks *Keyspace) willCount(db int) {
-	if ks.Counted == 0 && ks.BeforeCount != nil {
-		ks.BeforeCount()
+func (ks *Keyspace) willChangeCount(db int) {
+	if ks.DirtyCounts == 0 && ks.BeforeCountChange != nil {
+		ks.BeforeCountChange()
 	}
-	ks.Counted |= 1 << db
+	ks.DirtyCounts |= 1 << db
 }
 
 // insert adds a record for a key that has none.
@@ -280,7 +280,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	d.table(ks, k).Insert(ks.Arena, ks.hash, k.Hash, r)
 	i := int(k.Slot) - ks.first
 	d.occupied[i/64] |= 1 << (i % 64)
-	ks.willCount(int(k.DB))
+	ks.willChangeCount(int(k.DB))
 	d.keys++
 	if expiry != 0 {
 		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, r)
@@ -300,13 +300,13 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 		i := int(k.Slot) - ks.first
 		d.occupied[i/64] &^= 1 << (i % 64)
 	}
-	ks.willCount(int(k.DB))
+	ks.willChangeCount(int(k.DB))
 	d.keys--
 	ks.Arena.Free(r)
 }
 
 // moved tells the tables that record r of the key is now at to.
-func (ks *Keyspace) moved(k *Key, r, to data.Ref, wasVolatile bool) {
+func (ks *Keyspace) updateRef(k *Key, r, to data.Ref, wasVolatile bool) {
 	if r == to {
 		return
 	}
@@ -334,11 +334,11 @@ func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 }
 
 // takeObject removes the object of record r from the list of objects.
-func (ks *Keyspace) takeObject(r data.Ref) Object {
+func (ks *Keyspace) detachObject(r data.Ref) Object {
 	i := binary.LittleEndian.Uint32(ks.Arena.Val(r))
 	o := ks.objects[i]
 	l := o.link()
-	l.at, ks.toldOf = 0, nil
+	l.at, ks.cachedObject = 0, nil
 	ks.Arena.AddHeapBytes(-l.heapBytes)
 	ks.objects[i] = nil
 	ks.objectFree = append(ks.objectFree, i)
@@ -367,14 +367,14 @@ func (ks *Keyspace) SlotLen(db int, in uint16) int {
 // Swap exchanges two databases.
 func (ks *Keyspace) Swap(a, b int) {
 	if ks.journal != nil {
-		ks.Undo(func() { ks.Swap(a, b) })
+		ks.AddUndo(func() { ks.Swap(a, b) })
 	}
-	ks.toldOf = nil
+	ks.cachedObject = nil
 	for _, o := range ks.observers {
 		o.Swapped(a, b)
 	}
-	ks.willCount(a)
-	ks.willCount(b)
+	ks.willChangeCount(a)
+	ks.willChangeCount(b)
 	ks.dbs[a], ks.dbs[b] = ks.dbs[b], ks.dbs[a]
 }
 
@@ -386,7 +386,7 @@ func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 		at := int(next() % uint64(d.keys))
 		r := d.nth(at, next)
 		expiry := ks.Arena.Expiry(r)
-		if expiry == 0 || expiry > ks.now || ks.aging.NoExpiry {
+		if expiry == 0 || expiry > ks.now || ks.accessPolicy.NoExpiry {
 			return r
 		}
 		k := ks.keyOf(db, r)
@@ -437,8 +437,8 @@ func (d *db) scan(ks *Keyspace, pos uint64, want int, f func(data.Ref)) (next ui
 	if i < 0 {
 		i, within = 0, 0
 	}
-	met := 0
-	for d.keys > 0 && i < ks.count && met < want {
+	visited := 0
+	for d.keys > 0 && i < ks.count && visited < want {
 		word := d.occupied[i/64] >> (i % 64)
 		if word == 0 {
 			i, within = (i/64+1)*64, 0
@@ -447,8 +447,8 @@ func (d *db) scan(ks *Keyspace, pos uint64, want int, f func(data.Ref)) (next ui
 		if skip := bits.TrailingZeros64(word); skip > 0 {
 			i, within = i+skip, 0
 		}
-		at, done := d.tables[i].Scan(ks.Arena, ks.hash, within, want-met, func(r data.Ref) {
-			met++
+		at, done := d.tables[i].Scan(ks.Arena, ks.hash, within, want-visited, func(r data.Ref) {
+			visited++
 			f(r)
 		})
 		within = at

@@ -134,13 +134,13 @@ func TestRollbackRestoresEverything(t *testing.T) {
 		}
 		before := live(t, ks)
 		var j keyspace.Journal
-		ks.Record(&j)
+		ks.SetJournal(&j)
 		for i := range rapid.IntRange(1, 20).Draw(rt, "within") {
 			change(rt, ks, 100+i)
 			ks.Collect(50)
 		}
 		now := ks.Now()
-		ks.Record(nil)
+		ks.SetJournal(nil)
 		ks.Rollback(&j)
 		// What expired meanwhile is back, and unseen because its time has come.
 		var expected []string
@@ -179,14 +179,14 @@ func TestForgetMakesFinal(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
 		var j keyspace.Journal
-		ks.Record(&j)
+		ks.SetJournal(&j)
 		for i := range rapid.IntRange(1, 20).Draw(rt, "changes") {
 			change(rt, ks, i)
 		}
-		ks.Record(nil)
+		ks.SetJournal(nil)
 		after := live(t, ks)
-		ks.Forget(&j)
-		for ks.Garbage() {
+		ks.Commit(&j)
+		for ks.HasGarbage() {
 			ks.Collect(100)
 		}
 		if got := dump(t, ks); got != after {
@@ -195,7 +195,7 @@ func TestForgetMakesFinal(t *testing.T) {
 		for db := range keyspace.Databases {
 			ks.Flush(db)
 		}
-		for ks.Garbage() {
+		for ks.HasGarbage() {
 			ks.Collect(100)
 		}
 		if used := ks.Arena.Used(); used != 0 {
@@ -339,7 +339,7 @@ func TestFlushIsFreedInPieces(t *testing.T) {
 		}
 		put(ks, 0, "new", "v", 0)
 		const piece = 500
-		for ks.Garbage() {
+		for ks.HasGarbage() {
 			before := ks.Arena.Used()
 			ks.Collect(piece)
 			if freed := before - ks.Arena.Used(); freed > 24*(piece+1024) {
@@ -350,7 +350,7 @@ func TestFlushIsFreedInPieces(t *testing.T) {
 			t.Errorf("%s: a key made after the flush: %s", tag, got)
 		}
 		ks.Flush(0)
-		for ks.Garbage() {
+		for ks.HasGarbage() {
 			ks.Collect(piece)
 		}
 		if used := ks.Arena.Used(); used != 0 {
@@ -388,7 +388,7 @@ func TestRandomIsFair(t *testing.T) {
 
 func TestFrequencies(t *testing.T) {
 	ks := newKeyspace(t)
-	ks.SetAging(keyspace.Aging{LFU: true, LogFactor: 10, DecayMinutes: 1})
+	ks.SetAccessPolicy(keyspace.AccessPolicy{LFU: true, LogFactor: 10, DecayMinutes: 1})
 	put(ks, 0, "k", "v", 0)
 	var k keyspace.Key
 	ks.Key(&k, 0, []byte("k"))

@@ -11,7 +11,7 @@ import (
 // TestNames: the queue is a list without duplicates, however it grows and shrinks.
 func TestNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var q names
+		var q nameQueue
 		var model []string
 		for range rapid.IntRange(1, 30).Draw(t, "rounds") {
 			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 200), 0, 80).Draw(t, "added") {

@@ -37,16 +37,16 @@ func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry in
 // spare capacity. The caller must then pass the result to StorePacked, or call Enlarge, before anything
 // else uses the key.
 func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
-	if ks.reported {
-		if ks.journal != nil && !ks.journal.has(k) {
-			ks.remember(k, r)
+	if ks.observed {
+		if ks.journal != nil && !ks.journal.hasRecentEntry(k) {
+			ks.journalKey(k, r)
 		}
-		ks.key.set(k)
+		ks.scratchKey.set(k)
 		for _, o := range ks.observers {
-			o.Packed(&ks.key, ks.Arena.Val(r))
+			o.Packed(&ks.scratchKey, ks.Arena.Val(r))
 		}
 	}
-	return ks.Arena.Room(r)
+	return ks.Arena.ValWithCap(r)
 }
 
 // maxSpare is how much memory Spacious keeps, in bytes. Small collections have less with Redis's default
@@ -55,36 +55,36 @@ const maxSpare = 128 << 10
 
 // Spacious returns b with room for n more bytes. If b has none, that is a copy, valid until the next call
 // for another collection.
-func (ks *Keyspace) Spacious(b []byte, n int) []byte {
+func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
 	}
-	if need := len(b) + n; need > cap(ks.spare) {
+	if need := len(b) + n; need > cap(ks.packedScratch) {
 		grown := make([]byte, 0, 2*need)
 		if cap(grown) > maxSpare {
 			return append(grown, b...)
 		}
-		ks.spare = grown
+		ks.packedScratch = grown
 	}
-	return append(ks.spare[:0], b...)
+	return append(ks.packedScratch[:0], b...)
 }
 
 // StorePacked makes b, the result of a change after EditPacked, the value of record r. It returns the new
 // record and its value.
 func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (to data.Ref, val []byte) {
 	if to, val = ks.Arena.Store(r, b); to != r {
-		ks.moved(k, r, to, ks.Arena.Expiry(to) != 0)
+		ks.updateRef(k, r, to, ks.Arena.Expiry(to) != 0)
 	}
 	return to, val
 }
 
 // Enlarge replaces the small collection in record r, after EditPacked, by the large one o. It returns the
 // new record.
-func (ks *Keyspace) Enlarge(k *Key, r data.Ref, o Object) data.Ref {
+func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	ks.Arena.SetTag(r, tag(o.Kind(), linked))
 	volatile := ks.Arena.Expiry(r) != 0
 	to := ks.Arena.Resize(r, numberBytes)
-	ks.moved(k, r, to, volatile)
+	ks.updateRef(k, r, to, volatile)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(to), ks.addObject(o, to))
 	return to
 }

@@ -3,7 +3,7 @@ package keyspace
 import "bytes"
 
 // Named is a large value of parts that have names: a Tabled, or a Parted.
-type Named interface {
+type NamedObject interface {
 	Object
 	// Put sets the value of a part; false: it cannot have that.
 	Put(name, val []byte) bool
@@ -12,8 +12,8 @@ type Named interface {
 
 // Parted is a large value whose parts are in the order of their names, such as a stream. A part tells the
 // value's Len, so that it is never 0.
-type Parted interface {
-	Named
+type OrderedObject interface {
+	NamedObject
 	// Part returns the value of a part, valid until the next call; false: there is none.
 	Part(name []byte) (val []byte, ok bool)
 	// Parts calls f with all parts from the first that is not before from, until f returns false. They
@@ -22,15 +22,15 @@ type Parted interface {
 }
 
 // WillPart reports that a part of a value will be added, changed or removed.
-func (ks *Keyspace) WillSetPart(of Parted, name []byte) {
-	if !ks.reported || of.link().at == 0 {
+func (ks *Keyspace) WillSetPart(of OrderedObject, name []byte) {
+	if !ks.observed || of.link().at == 0 {
 		return
 	}
-	if j := ks.journal; j != nil && Object(of) != j.made {
+	if j := ks.journal; j != nil && Object(of) != j.created {
 		val, was := of.Part(name)
-		j.part(of, name, val, was)
+		j.addElement(of, name, val, was)
 	}
-	k := ks.toTell(of)
+	k := ks.keyForObservers(of)
 	if k == nil {
 		return
 	}
@@ -41,21 +41,21 @@ func (ks *Keyspace) WillSetPart(of Parted, name []byte) {
 }
 
 // Part implements Observer.
-func (r *Recorder) Part(k *Key, of Parted, name []byte) {
-	if t := r.part(k, of); t != nil && t.elements.add(name) {
-		r.due += partDue + len(name)
+func (r *Recorder) Part(k *Key, of OrderedObject, name []byte) {
+	if t := r.objectChanges(k, of); t != nil && t.elements.add(name) {
+		r.pendingBytes += partOverheadBytes + len(name)
 	}
 }
 
 // Part implements Observer.
-func (w tail) Part(k *Key, of Parted, name []byte) {
-	if w.follows(k) && (!w.within(k) || bytes.Compare(name, w.in.next) < 0) {
+func (w scanObserver) Part(k *Key, of OrderedObject, name []byte) {
+	if w.mustRecord(k) && (!w.inValue(k) || bytes.Compare(name, w.value.next) < 0) {
 		w.changes.Part(k, of, name)
 	}
 }
 
 // writeNamed writes the changed parts of a value.
-func (r *Recorder) writeOrderedParts(t *touched, o Parted) {
+func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	for t.elements.len() > 0 {
 		name := t.elements.pop()
 		if val, there := o.Part(name); there {
@@ -68,8 +68,8 @@ func (r *Recorder) writeOrderedParts(t *touched, o Parted) {
 
 // readParts copies the next parts of a value, one at least, until there are end bytes of operations, and tells
 // whether there are more. The key's name alone may have as many.
-func (w *SnapshotScan) readParts(o Parted, end int) (more bool) {
-	in, from := w.in, len(w.changes.ops)
+func (w *SnapshotScan) readParts(o OrderedObject, end int) (more bool) {
+	in, from := w.value, len(w.changes.ops)
 	o.Parts(in.next, func(name, val []byte) bool {
 		if len(w.changes.ops) >= end && len(w.changes.ops) > from {
 			in.next, more = append(in.next[:0], name...), true
@@ -82,7 +82,7 @@ func (w *SnapshotScan) readParts(o Parted, end int) (more bool) {
 }
 
 // appendParts appends all parts of a value.
-func appendParts(dst []byte, o Parted) []byte {
+func appendParts(dst []byte, o OrderedObject) []byte {
 	o.Parts(nil, func(name, val []byte) bool {
 		dst = appendText(appendText(dst, name), val)
 		return true
@@ -90,7 +90,7 @@ func appendParts(dst []byte, o Parted) []byte {
 	return dst
 }
 
-func sameParts(a, b Parted) (same bool) {
+func sameParts(a, b OrderedObject) (same bool) {
 	if same = a.Len() == b.Len(); !same {
 		return false
 	}

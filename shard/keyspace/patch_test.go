@@ -16,12 +16,12 @@ func patched(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	ks.Key(&k, 0, []byte("key"))
 	copied.PutPacked(&k, 0, Hash, old, 0)
 	at := ks.PutPacked(&k, 0, Hash, old, 0)
-	r := NewNotes(ks)
+	r := NewDetachedRecorder(ks)
 	r.PatchFrom = 1
 	defer ks.Observe(r)()
 	ks.EditPacked(&k, at)
 	ks.StorePacked(&k, at, new)
-	return r.Cut(), copied, k
+	return r.Drain(), copied, k
 }
 
 // TestPatch: a patch makes the new value of the old one, however they differ, and is never much longer than that.
@@ -39,7 +39,7 @@ func TestPatch(t *testing.T) {
 		if err := NewImport(copied, &Makers{}).Apply(ops); err != nil {
 			t.Fatal(err)
 		}
-		if got := copied.Arena.Val(copied.record(&k)); !bytes.Equal(got, new) || len(ops) > len(new)+800 {
+		if got := copied.Arena.Val(copied.lookup(&k)); !bytes.Equal(got, new) || len(ops) > len(new)+800 {
 			t.Fatalf("%d bytes of operations make %q, want %q", len(ops), got, new)
 		}
 	})
@@ -83,8 +83,8 @@ func TestPatchOfAnotherValue(t *testing.T) {
 		}
 	}
 	old[400]++
-	copied.PutPacked(&k, copied.record(&k), Hash, old, 0)
-	if NewImport(copied, &Makers{}).Apply(ops) == nil || !bytes.Equal(copied.Arena.Val(copied.record(&k)), old) {
+	copied.PutPacked(&k, copied.lookup(&k), Hash, old, 0)
+	if NewImport(copied, &Makers{}).Apply(ops) == nil || !bytes.Equal(copied.Arena.Val(copied.lookup(&k)), old) {
 		t.Error("another value was patched")
 	}
 }

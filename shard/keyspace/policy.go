@@ -35,7 +35,7 @@ func ParsePolicy(name string) Policy { return Policy(slices.Index(policyNames[:]
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 
 // Clocked tells whether access clocks say which keys are evicted first.
-func (p Policy) Clocked() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU }
+func (p Policy) UsesAccessClock() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU }
 
 // Random tells whether no key is better to evict than another.
 func (p Policy) Random() bool { return p == AllKeysRandom || p == VolatileRandom }
@@ -81,9 +81,9 @@ func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r
 		i, d := ks.pickDB(p, int(next()%uint64(all)))
 		t := &d.volatile
 		if !p.volatile() {
-			t = d.draw(next())
+			t = d.pickTable(next())
 		}
-		list := t.Some(found[:0], n, next)
+		list := t.Sample(found[:0], n, next)
 		for _, r := range list {
 			ks.Arena.Prefetch(r)
 		}
@@ -121,32 +121,32 @@ func (ks *Keyspace) evictionScore(p Policy, r data.Ref) uint64 {
 }
 
 // shares are how many keys the slots of a database have, so that one can be drawn.
-type shares struct {
-	upTo []uint32 // in the slot and all before it
-	left int      // how often to draw until they are counted again
+type slotWeights struct {
+	cumulative []uint32 // in the slot and all before it
+	drawsLeft  int      // how often to draw until they are counted again
 }
 
 // draw returns the table of a slot, each as often as it has keys, about. x is random. There must be a key.
-func (d *db) draw(x uint64) *data.Table {
-	s := &d.shares
-	if s.left == 0 || s.upTo[len(s.upTo)-1] == 0 {
-		s.left = len(d.tables)
-		s.upTo = slices.Grow(s.upTo[:0], len(d.tables))
+func (d *db) pickTable(x uint64) *data.Table {
+	s := &d.slotWeights
+	if s.drawsLeft == 0 || s.cumulative[len(s.cumulative)-1] == 0 {
+		s.drawsLeft = len(d.tables)
+		s.cumulative = slices.Grow(s.cumulative[:0], len(d.tables))
 		n := uint32(0)
 		for i := range d.tables {
 			n += uint32(d.tables[i].Len())
-			s.upTo = append(s.upTo, n)
+			s.cumulative = append(s.cumulative, n)
 		}
 	}
-	s.left--
-	at := uint32(x % uint64(s.upTo[len(s.upTo)-1]))
-	return &d.tables[sort.Search(len(s.upTo), func(i int) bool { return s.upTo[i] > at })]
+	s.drawsLeft--
+	at := uint32(x % uint64(s.cumulative[len(s.cumulative)-1]))
+	return &d.tables[sort.Search(len(s.cumulative), func(i int) bool { return s.cumulative[i] > at })]
 }
 
 // Evict removes a key to make room, if its score is still as it was, or greater. It tells whether it did.
-func (ks *Keyspace) Evict(p Policy, k *Key, least uint64) bool {
+func (ks *Keyspace) Evict(p Policy, k *Key, minScore uint64) bool {
 	r := ks.Peek(k)
-	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || ks.evictionScore(p, r) < least {
+	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || ks.evictionScore(p, r) < minScore {
 		return false
 	}
 	ks.Remove(k, r)

@@ -14,7 +14,7 @@ const (
 	MaxPrefetch = 16
 	// prefetchFrom is how many keys a database must have. Fewer keys are in the processor's
 	// caches anyway.
-	prefetchFrom = 64
+	prefetchMinKeys = 64
 )
 
 // Prefetcher loads into the processor's cache what lookups of keys need. The caller owns
@@ -31,7 +31,7 @@ type lookup struct {
 
 // Add adds a key, without a copy of its name. With MaxPrefetch keys it does nothing.
 func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
-	if a.n == MaxPrefetch || ks.dbs[db].keys < prefetchFrom {
+	if a.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
 		return
 	}
 	c := &a.list[a.n]
@@ -43,9 +43,9 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 
 // Prefetch adds the key of the first of these operations, which are for m.
 func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
-	data.PrefetchSlice(m.run)
+	data.PrefetchSlice(m.puts)
 	data.PrefetchSlice(m.ks.dbs[0].occupied)
-	in, ks := cutter{rest: ops}, m.ks
+	in, ks := opReader{rest: ops}, m.ks
 	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire && op != opPatch {
 		return
 	}
@@ -74,12 +74,12 @@ func (a *Prefetcher) Fetch() {
 }
 
 // PrefetchFields begins to load what every command reads of the keyspace itself, which PrefetchTable reads too.
-func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].sweep) }
+func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].expiryCursor) }
 
 // PrefetchWrite begins to load what a change needs besides its key's record. Call it some time after PrefetchFields.
 func (ks *Keyspace) PrefetchWrite() {
 	data.PrefetchSlice(ks.observers)
-	data.PrefetchSlice(ks.key.Name)
+	data.PrefetchSlice(ks.scratchKey.Name)
 	data.PrefetchSlice(ks.dbs[0].occupied)
 }
 

@@ -43,16 +43,16 @@ const (
 )
 
 // nowhere stands for a database that is empty.
-const nowhere = 0xFF
+const emptyDB = 0xFF
 
 // Tabled is a large value whose elements are the records of a table.
-type Tabled interface {
-	Named
+type TableObject interface {
+	NamedObject
 	Table() *data.Table
 }
 
 // Sequenced is a large list. Callers pass valid indexes only.
-type Sequenced interface {
+type ListObject interface {
 	Object
 	Fill() int
 	// Items calls f with the elements from element i on, until f returns false. They are valid during
@@ -68,8 +68,8 @@ type Maker struct {
 	// Packed tells whether bytes from the network are a valid small collection of this kind.
 	Packed func(content []byte) bool
 	// Table and List make an empty large value.
-	Table func(ks *Keyspace) Named
-	List  func(fill int) Sequenced
+	Table func(ks *Keyspace) NamedObject
+	List  func(fill int) ListObject
 }
 
 // Makers has the Maker of each Kind but String.
@@ -77,15 +77,15 @@ type Makers [Stream + 1]Maker
 
 // Successor returns an empty keyspace with the slots and settings of ks, which it is to
 // replace. Its time has not begun.
-func (ks *Keyspace) Successor(seed uint64) *Keyspace {
+func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
 	s := New(ks.first, ks.count, seed)
-	s.ActiveExpiryOff, s.aging, s.uses = ks.ActiveExpiryOff, ks.aging, ks.uses
+	s.ActiveExpiryOff, s.accessPolicy, s.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses
 	s.Paused = ks.Paused
 	return s
 }
 
 // Origin returns the arguments of New, for a keyspace with the same slots and hashes at another node.
-func (ks *Keyspace) Origin() (first, count int, seed uint64) { return ks.first, ks.count, ks.seed }
+func (ks *Keyspace) Params() (first, count int, seed uint64) { return ks.first, ks.count, ks.seed }
 
 // position returns the key's position in the order of Scan.
 func (k *Key) position() uint64 {
@@ -100,16 +100,16 @@ func appendText(dst, text []byte) []byte {
 }
 
 // cutter parses operations. After something malformed, bad is set, and all that follows is empty.
-type cutter struct {
+type opReader struct {
 	rest []byte
 	bad  bool
 }
 
-func (c *cutter) fail() {
+func (c *opReader) fail() {
 	c.rest, c.bad = nil, true
 }
 
-func (c *cutter) byte() byte {
+func (c *opReader) byte() byte {
 	if len(c.rest) == 0 {
 		c.fail()
 		return 0
@@ -119,7 +119,7 @@ func (c *cutter) byte() byte {
 	return b
 }
 
-func (c *cutter) number() uint64 {
+func (c *opReader) number() uint64 {
 	n, size := binary.Uvarint(c.rest)
 	if size <= 0 {
 		c.fail()
@@ -130,7 +130,7 @@ func (c *cutter) number() uint64 {
 }
 
 // index returns a number, which must not be more than limit.
-func (c *cutter) index(limit int) int {
+func (c *opReader) index(limit int) int {
 	n := c.number()
 	if limit < 0 || n > uint64(limit) {
 		c.fail()
@@ -139,7 +139,7 @@ func (c *cutter) index(limit int) int {
 	return int(n)
 }
 
-func (c *cutter) bytes(n int) []byte {
+func (c *opReader) bytes(n int) []byte {
 	if n > len(c.rest) {
 		c.fail()
 		return nil
@@ -150,7 +150,7 @@ func (c *cutter) bytes(n int) []byte {
 }
 
 // text returns a text, without a copy.
-func (c *cutter) text() []byte {
+func (c *opReader) text() []byte {
 	n := c.number()
 	if n == 0 || n > uint64(len(c.rest))+1 {
 		c.fail()

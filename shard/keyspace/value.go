@@ -14,21 +14,21 @@ type writer struct {
 	ops []byte
 }
 
-func (w *writer) head(op byte, k *Key) {
+func (w *writer) appendHeader(op byte, k *Key) {
 	w.ops = appendText(append(w.ops, op, k.DB), k.Name)
 }
 
 // put writes an opPut with the key's whole value.
 func (w *writer) put(k *Key, at data.Ref) {
-	w.head(opPut, k)
+	w.appendHeader(opPut, k)
 	w.ops = w.ks.appendValue(w.ops, at)
 }
 
 // open writes an opOpen. fresh is 1 if the value begins anew.
 func (w *writer) open(k *Key, at data.Ref, fresh byte) {
-	w.head(opOpen, k)
+	w.appendHeader(opOpen, k)
 	w.ops = append(w.ks.appendAttributes(w.ops, at), fresh)
-	if l, ok := w.ks.Object(at).(Sequenced); ok {
+	if l, ok := w.ks.Object(at).(ListObject); ok {
 		w.ops = binary.AppendUvarint(w.ops, uint64(uint32(l.Fill())))
 	}
 }
@@ -52,7 +52,7 @@ func (ks *Keyspace) appendContent(dst []byte, r data.Ref) []byte {
 
 // appendElements appends the elements of a large collection.
 func appendElements(arena *data.Arena, dst []byte, o Object) []byte {
-	if l, ok := o.(Sequenced); ok {
+	if l, ok := o.(ListObject); ok {
 		dst = binary.AppendUvarint(dst, uint64(uint32(l.Fill())))
 		dst = binary.AppendUvarint(dst, uint64(l.Len()))
 		l.Items(0, func(text []byte) bool {
@@ -62,10 +62,10 @@ func appendElements(arena *data.Arena, dst []byte, o Object) []byte {
 		return dst
 	}
 	dst = binary.AppendUvarint(dst, uint64(o.Len()))
-	if p, ok := o.(Parted); ok {
+	if p, ok := o.(OrderedObject); ok {
 		return appendParts(dst, p)
 	}
-	t := o.(Tabled).Table()
+	t := o.(TableObject).Table()
 	t.Each(func(r data.Ref) bool {
 		dst = appendText(appendText(dst, arena.Key(r)), arena.Val(r))
 		return true

@@ -6,61 +6,61 @@ import (
 )
 
 // tail records the changes behind a walk's frontier.
-type tail struct{ *SnapshotScan }
+type scanObserver struct{ *SnapshotScan }
 
-var _ Observer = tail{}
+var _ Observer = scanObserver{}
 
 // follows tells whether a change that is about to be made must be recorded. If it is a saga's, earlier
 // changes of others are written first, as they must not wait until the saga ends.
-func (w tail) follows(k *Key) bool {
-	if !w.passed(k) {
+func (w scanObserver) mustRecord(k *Key) bool {
+	if !w.copied(k) {
 		return false
 	}
-	if w.held(k) {
-		w.changes.free(k, false)
+	if w.locked(k) {
+		w.changes.writeKey(k, false)
 	}
-	return w.passed(k)
+	return w.copied(k)
 }
 
 // Key implements Observer.
-func (w tail) Key(k *Key) {
-	if !w.follows(k) {
+func (w scanObserver) Key(k *Key) {
+	if !w.mustRecord(k) {
 		return
 	}
-	if w.within(k) {
-		w.in = nil // its value is about to be replaced
+	if w.inValue(k) {
+		w.value = nil // its value is about to be replaced
 	}
 	w.changes.Key(k)
 }
 
 // Packed implements Observer.
-func (w tail) Packed(k *Key, _ []byte) { w.Key(k) }
+func (w scanObserver) Packed(k *Key, _ []byte) { w.Key(k) }
 
 // Expiry implements Observer. Each part of a large value has its expiry, so that needs no record.
-func (w tail) Expiry(k *Key) {
-	if w.follows(k) && !w.within(k) {
+func (w scanObserver) Expiry(k *Key) {
+	if w.mustRecord(k) && !w.inValue(k) {
 		w.changes.Expiry(k)
 	}
 }
 
 // Bytes implements Observer.
-func (w tail) Bytes(k *Key, from, to int) {
-	if !w.follows(k) {
+func (w scanObserver) Bytes(k *Key, from, to int) {
+	if !w.mustRecord(k) {
 		return
 	}
-	if w.within(k) {
-		if from >= w.in.at {
+	if w.inValue(k) {
+		if from >= w.value.at {
 			return
 		}
-		to = min(to, w.in.at)
+		to = min(to, w.value.at)
 	}
 	w.changes.Bytes(k, from, to)
 }
 
 // Renamed implements Observer. The copy can rename the key only if it has its present value.
-func (w tail) Renamed(from, to *Key) {
-	w.changes.settle() // then it is known which keys are pending
-	if w.follows(from) && w.follows(to) && !w.within(from) && !w.held(from) && !w.held(to) {
+func (w scanObserver) Renamed(from, to *Key) {
+	w.changes.writePending() // then it is known which keys are pending
+	if w.mustRecord(from) && w.mustRecord(to) && !w.inValue(from) && !w.locked(from) && !w.locked(to) {
 		w.changes.Renamed(from, to)
 		return
 	}
@@ -69,73 +69,73 @@ func (w tail) Renamed(from, to *Key) {
 }
 
 // Element implements Observer.
-func (w tail) Element(k *Key, of Tabled, h uint64, name []byte) {
-	if w.follows(k) && (!w.within(k) || scanPosition(h) < w.in.pos) {
+func (w scanObserver) Element(k *Key, of TableObject, h uint64, name []byte) {
+	if w.mustRecord(k) && (!w.inValue(k) || scanPosition(h) < w.value.pos) {
 		w.changes.Element(k, of, h, name)
 	}
 }
 
 // Inserted implements Observer.
-func (w tail) Inserted(k *Key, of Sequenced, i int, val []byte) {
-	if !w.follows(k) {
+func (w scanObserver) Inserted(k *Key, of ListObject, i int, val []byte) {
+	if !w.mustRecord(k) {
 		return
 	}
-	if w.within(k) {
-		if i >= w.in.at {
+	if w.inValue(k) {
+		if i >= w.value.at {
 			return
 		}
-		w.in.at++
+		w.value.at++
 	}
 	w.changes.Inserted(k, of, i, val)
 }
 
 // Removed implements Observer.
-func (w tail) Removed(k *Key, of Sequenced, i, n int) {
-	if !w.follows(k) {
+func (w scanObserver) Removed(k *Key, of ListObject, i, n int) {
+	if !w.mustRecord(k) {
 		return
 	}
-	if w.within(k) {
-		if n = min(i+n, w.in.at) - i; n <= 0 {
+	if w.inValue(k) {
+		if n = min(i+n, w.value.at) - i; n <= 0 {
 			return
 		}
-		w.in.at -= n
+		w.value.at -= n
 	}
 	w.changes.Removed(k, of, i, n)
 }
 
 // Replaced implements Observer.
-func (w tail) Replaced(k *Key, of Sequenced, i int, val []byte) {
-	if w.follows(k) && (!w.within(k) || i < w.in.at) {
+func (w scanObserver) Replaced(k *Key, of ListObject, i int, val []byte) {
+	if w.mustRecord(k) && (!w.inValue(k) || i < w.value.at) {
 		w.changes.Replaced(k, of, i, val)
 	}
 }
 
 // Flushed implements Observer. The walk begins anew in that database.
-func (w tail) Flushed(db int) {
+func (w scanObserver) Flushed(db int) {
 	w.changes.Flushed(db)
 	w.dbs[db] = &cursor{}
 	w.flushes++
-	if w.in != nil && int(w.in.key.DB) == db {
-		w.in = nil
+	if w.value != nil && int(w.value.key.DB) == db {
+		w.value = nil
 	}
 }
 
 // Swapped implements Observer. The saga that swaps has locked all keys, so no other holds any.
-func (w tail) Swapped(a, b int) {
+func (w scanObserver) Swapped(a, b int) {
 	w.changes.Swapped(a, b)
 	w.dbs[a], w.dbs[b] = w.dbs[b], w.dbs[a]
 	for _, d := range []*cursor{w.dbs[a], w.dbs[b]} {
-		for _, name := range slices.Sorted(maps.Keys(d.busy)) {
+		for _, name := range slices.Sorted(maps.Keys(d.locked)) {
 			d.pending.add([]byte(name))
 		}
-		d.busy = nil
+		d.locked = nil
 	}
-	if w.in != nil {
-		switch int(w.in.key.DB) {
+	if w.value != nil {
+		switch int(w.value.key.DB) {
 		case a:
-			w.in.key.DB = uint8(b)
+			w.value.key.DB = uint8(b)
 		case b:
-			w.in.key.DB = uint8(a)
+			w.value.key.DB = uint8(a)
 		}
 	}
 }

@@ -7,69 +7,69 @@ import (
 )
 
 // inside is the frontier in a large value.
-type inside struct {
-	key   Key    // owns its name
-	as    *Key   // the key of the copy, if that has another one
-	begun bool   // the copy has a part of it
-	at    int    // how many elements of a list, or bytes of a string, are copied
-	pos   uint64 // the elements of a table before this position of a scan are copied
-	next  []byte // the parts of a Parted before this name are copied
-	batch int    // how many elements of a table have about insideFrom bytes
+type valueCursor struct {
+	key     Key    // owns its name
+	destKey *Key   // the key of the copy, if that has another one
+	started bool   // the copy has a part of it
+	at      int    // how many elements of a list, or bytes of a string, are copied
+	pos     uint64 // the elements of a table before this position of a scan are copied
+	next    []byte // the parts of a Parted before this name are copied
+	batch   int    // how many elements of a table have about insideFrom bytes
 }
 
 func scanPosition(h uint64) uint64 { return h >> (64 - data.ScanBits) }
 
-func newInside(ks *Keyspace, k Key, r data.Ref) *inside {
-	in := &inside{key: k}
+func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
+	in := &valueCursor{key: k}
 	if o := ks.Object(r); o != nil {
-		in.batch = min(scanBatch, 1+insideFrom*o.Len()/int(o.MemBytes()))
+		in.batch = min(scanBatch, 1+largeValueBytes*o.Len()/int(o.MemBytes()))
 	}
 	return in
 }
 
 // goInside copies the next part of a large value, until there are end bytes of operations. Each part
 // begins with the key and its expiry.
-func (w *SnapshotScan) goInside(end int) {
-	in, r, more := w.in, w.changes, false
-	at := w.ks.record(&in.key)
+func (w *SnapshotScan) scanValue(end int) {
+	in, r, more := w.value, w.changes, false
+	at := w.ks.lookup(&in.key)
 	fresh := byte(1)
-	if in.begun {
+	if in.started {
 		fresh = 0
 	}
 	as := &in.key
-	if in.as != nil {
-		as = in.as
+	if in.destKey != nil {
+		as = in.destKey
 	}
 	r.open(as, at, fresh)
-	in.begun = true
+	in.started = true
 	switch o := w.ks.Object(at).(type) {
-	case Sequenced:
+	case ListObject:
 		o.Items(in.at, func(text []byte) bool {
 			r.ops = appendText(append(r.ops, opItem), text)
 			in.at++
 			return len(r.ops) < end
 		})
 		more = in.at < o.Len()
-	case Parted:
+	case OrderedObject:
 		more = w.readParts(o, end)
-	case Tabled:
+	case TableObject:
 		more = w.readElements(o)
 	default:
 		val := w.ks.Arena.Val(at)
-		part := val[in.at:min(in.at+insideFrom, len(val))]
+		part := val[in.at:min(in.at+largeValueBytes, len(val))]
 		r.ops = appendText(binary.AppendUvarint(append(r.ops, opBytes), uint64(in.at)), part)
 		in.at += len(part)
 		more = in.at < len(val)
 	}
 	if !more {
-		w.in = nil
+		w.value = nil
 		w.sent++
 	}
 }
 
 // readElements copies the next elements of a table, and tells whether there are more.
-func (w *SnapshotScan) readElements(o Tabled) (more bool) {
-	in, a := w.in, w.ks.Arena
+func (w *SnapshotScan) readElements(o TableObject) (more bool) {
+	in, a := w.value, w.ks.Arena
 	w.refs = w.refs[:0]
 	next, done := o.Table().Scan(a, w.ks.hash, in.pos, in.batch, func(r data.Ref) { w.refs = append(w.refs, r) })
 	for _, r := range w.refs {

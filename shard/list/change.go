@@ -19,12 +19,14 @@ const (
 
 // admits tells whether n more elements, of so many bytes together, leave the list short
 // enough for its record.
-func (l *List) admits(cfg *engine.Config, n, bytes int) bool { return Admits(cfg, l.pack, n, bytes) }
+func (l *List) fitsPack(cfg *engine.Config, n, bytes int) bool {
+	return FitsPack(cfg, l.pack, n, bytes)
+}
 
 // Admits tells whether a list that is this pack may get n more elements, of so many bytes together, and still be
 // one.
-func Admits(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
-	return len(p)+bytes+n*overhead <= maxPack && !quicklist.IsAlone(bytes) && (cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
+func FitsPack(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
+	return len(p)+bytes+n*overhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) && (cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
 }
 
 // Push puts vals at an end, one after the other.
@@ -34,11 +36,11 @@ func (l *List) Push(cfg *engine.Config, at end, vals ...[]byte) {
 		for _, v := range vals {
 			bytes += len(v)
 		}
-		if l.admits(cfg, len(vals), bytes) {
+		if l.fitsPack(cfg, len(vals), bytes) {
 			l.pushPacked(at, vals)
 			return
 		}
-		l.enlarge(cfg)
+		l.convertToLong(cfg)
 	}
 	l.long.Push(l.ks, at, vals...)
 }
@@ -47,7 +49,7 @@ func (l *List) pushPacked(at end, vals [][]byte) {
 	l.edit()
 	for _, v := range vals {
 		e := listpack.Str(v)
-		l.pack = l.ks.Spacious(l.pack, e.Size())
+		l.pack = l.ks.GrowPacked(l.pack, e.Size())
 		off := l.pack.End()
 		if at == left {
 			off = listpack.Start
@@ -63,7 +65,7 @@ func (l *List) edit() {
 		l.pack = l.ks.EditPacked(l.key, l.ref)
 		return
 	}
-	l.pack = listpack.Init(l.ks.Spacious(nil, maxPack))
+	l.pack = listpack.Init(l.ks.GrowPacked(nil, maxPack))
 }
 
 func (l *List) store() {
@@ -76,10 +78,10 @@ func (l *List) store() {
 }
 
 // enlarge makes a long list of a short one.
-func (l *List) enlarge(cfg *engine.Config) {
+func (l *List) convertToLong(cfg *engine.Config) {
 	long := New(cfg.ListMaxSize)
 	var digits [num.MaxIntLen]byte
-	for c := l.from(left); c.Valid(); c.Next() {
+	for c := l.cursorFrom(left); c.Valid(); c.Next() {
 		v := c.Value()
 		if v.IsInt() {
 			v.Str = num.AppendInt(digits[:0], v.Int)
@@ -89,7 +91,7 @@ func (l *List) enlarge(cfg *engine.Config) {
 	long.charge(l.ks)
 	if l.ref != 0 {
 		l.ks.EditPacked(l.key, l.ref) // so that it can be undone
-		l.ref = l.ks.Enlarge(l.key, l.ref, long)
+		l.ref = l.ks.ConvertToObject(l.key, l.ref, long)
 	} else {
 		l.ref = l.ks.PutObject(l.key, 0, long, 0)
 	}
@@ -120,32 +122,32 @@ func (l *List) Set(cfg *engine.Config, i int, val []byte) bool {
 		if off == listpack.None {
 			return false
 		}
-		if l.admits(cfg, 0, len(val)+overhead) {
+		if l.fitsPack(cfg, 0, len(val)+overhead) {
 			l.edit()
 			e, old := listpack.Str(val), listpack.SizeAt(l.pack[off:])
-			l.pack = l.ks.Spacious(l.pack, e.Size()-old)
+			l.pack = l.ks.GrowPacked(l.pack, e.Size()-old)
 			l.pack = l.pack.Splice(off, old, e)
 			l.store()
 			return true
 		}
-		l.enlarge(cfg)
+		l.convertToLong(cfg)
 	}
 	return l.long.Set(l.ks, i, val)
 }
 
 // Insert puts val before or behind the first element that equals pivot, and
 // tells whether there is one.
-func (l *List) Insert(cfg *engine.Config, pivot, val []byte, behind bool) bool {
+func (l *List) Insert(cfg *engine.Config, pivot, val []byte, after bool) bool {
 	if l.long == nil {
 		off := l.pack.Find(l.pack.First(), pivot, 0)
 		if off == listpack.None {
 			return false
 		}
-		if l.admits(cfg, 1, len(val)) {
+		if l.fitsPack(cfg, 1, len(val)) {
 			l.edit()
 			e := listpack.Str(val)
-			l.pack = l.ks.Spacious(l.pack, e.Size())
-			if behind {
+			l.pack = l.ks.GrowPacked(l.pack, e.Size())
+			if after {
 				l.pack = l.pack.InsertAfter(off, val)
 			} else {
 				l.pack = l.pack.InsertBefore(off, val)
@@ -153,9 +155,9 @@ func (l *List) Insert(cfg *engine.Config, pivot, val []byte, behind bool) bool {
 			l.store()
 			return true
 		}
-		l.enlarge(cfg)
+		l.convertToLong(cfg)
 	}
-	return l.long.Insert(l.ks, pivot, val, behind)
+	return l.long.Insert(l.ks, pivot, val, after)
 }
 
 // Remove takes out the elements that equal val: the limit of them that are
@@ -164,9 +166,9 @@ func (l *List) Remove(val []byte, from end, limit int64) (removed int64) {
 	if l.long != nil {
 		return l.long.Remove(l.ks, val, from, limit)
 	}
-	want := sought(val)
-	for c := l.from(from); c.Valid() && (limit <= 0 || removed < limit); {
-		if !want.is(c.Value()) {
+	want := newNeedle(val)
+	for c := l.cursorFrom(from); c.Valid() && (limit <= 0 || removed < limit); {
+		if !want.matches(c.Value()) {
 			c.step(from)
 			continue
 		}

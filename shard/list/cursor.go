@@ -21,10 +21,10 @@ func (l *List) at(i int) cursor {
 }
 
 // from returns a cursor at the outermost element of an end.
-func (l *List) from(at end) cursor {
+func (l *List) cursorFrom(at end) cursor {
 	switch {
 	case l.long != nil:
-		return cursor{long: l.long.from(at)}
+		return cursor{long: l.long.cursorFrom(at)}
 	case at == left:
 		return cursor{pack: l.pack, off: l.pack.First()}
 	}
@@ -66,7 +66,7 @@ func (c *cursor) Prev() {
 }
 
 // from returns a cursor at the outermost element of an end.
-func (l *Long) from(at end) quicklist.Cursor {
+func (l *Long) cursorFrom(at end) quicklist.Cursor {
 	if at == left {
 		return l.items.Front()
 	}
@@ -75,15 +75,15 @@ func (l *Long) from(at end) quicklist.Cursor {
 
 // walk calls f with the n elements, at most Len, next to an end, from there on.
 func (l *List) walk(at end, n int, f func(listpack.Value)) {
-	for c := l.from(at); n > 0; n-- {
+	for c := l.cursorFrom(at); n > 0; n-- {
 		f(c.Value())
 		c.step(at)
 	}
 }
 
 // step moves c away from the end it started at.
-func (c *cursor) step(started end) {
-	if started == left {
+func (c *cursor) step(origin end) {
+	if origin == left {
 		c.Next()
 		return
 	}
@@ -91,8 +91,8 @@ func (c *cursor) step(started end) {
 }
 
 // step moves c away from the end it started at.
-func step(c *quicklist.Cursor, started end) {
-	if started == left {
+func step(c *quicklist.Cursor, origin end) {
+	if origin == left {
 		c.Next()
 		return
 	}

@@ -9,14 +9,14 @@ import (
 
 // WriteElements appends at most n elements from place at on, which are there, until they
 // have limit bytes, and returns how many. With down, places are counted from the end.
-func (l *List) WriteElements(w *reply.Writer, at, n int, down bool, limit int) (written int) {
-	started, from := left, len(w.Buf)
-	if down {
-		started, at = right, l.Len()-1-at
+func (l *List) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
+	origin, from := left, len(w.Buf)
+	if reverse {
+		origin, at = right, l.Len()-1-at
 	}
 	for c := l.at(at); written < n && len(w.Buf)-from < limit; written++ {
 		writeValue(w, c.Value())
-		c.step(started)
+		c.step(origin)
 	}
 	return written
 }
@@ -25,19 +25,19 @@ func (l *List) WriteElements(w *reply.Writer, at, n int, down bool, limit int) (
 const (
 	// Store (~lstore key elements event) makes the key a list of these elements, or
 	// deletes it if there are none. There is no reply.
-	Store = "~lstore"
+	StoreStep = "~lstore"
 	// Extend (~lextend key elements) puts more of them behind the last.
-	Extend = "~lextend"
+	ExtendStep = "~lextend"
 )
 
 var storeSpec = command.Spec{
-	Name: Store, Number: 291, Group: command.GroupList, Arity: 4, Flags: command.Write | command.DenyOOM | command.Internal,
+	Name: StoreStep, Number: 291, Group: command.GroupList, Arity: 4, Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),
 	Route: command.RouteSingle,
 }
 
 var extendSpec = command.Spec{
-	Name: Extend, Number: 288, Group: command.GroupList, Arity: 3, Flags: command.Write | command.DenyOOM | command.Internal,
+	Name: ExtendStep, Number: 288, Group: command.GroupList, Arity: 3, Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.RW | command.Insert),
 	Route: command.RouteSingle,
 }
@@ -51,7 +51,7 @@ func store(c *engine.Ctx) {
 		l := At(c.KS, &c.Key, 0)
 		l.Push(c.Cfg, right, elements.Args()...)
 		c.Changed(engine.NotifyList, string(c.Args[3]))
-		c.Ready()
+		c.SignalReady()
 	} else if r != 0 {
 		c.Changed(engine.NotifyGeneric, "del")
 	}

@@ -30,20 +30,20 @@ var linsertSpec = command.Spec{
 }
 
 func linsert(c *engine.Ctx) {
-	behind := c.Is(2, "AFTER")
-	if !behind && !c.Is(2, "BEFORE") {
+	after := c.ArgIs(2, "AFTER")
+	if !after && !c.ArgIs(2, "BEFORE") {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
 	l, r, ok := find(c)
-	if !ok || r != 0 && c.Long(l.Len()) {
+	if !ok || r != 0 && c.ExceedsBudget(l.Len()) {
 		return
 	}
 	if r == 0 {
 		c.Out.Int(0)
 		return
 	}
-	if !l.Insert(c.Cfg, c.Args[3], c.Args[4], behind) {
+	if !l.Insert(c.Cfg, c.Args[3], c.Args[4], after) {
 		c.Out.Int(-1)
 		return
 	}

@@ -42,16 +42,16 @@ const (
 )
 
 // endOf reads the words LEFT and RIGHT of internal commands, which are right.
-func endOf(word []byte) end { return end(word[0] == 'R') }
+func parseEnd(word []byte) end { return end(word[0] == 'R') }
 
-func (e end) pushed() string {
+func (e end) pushEvent() string {
 	if e == left {
 		return "lpush"
 	}
 	return "rpush"
 }
 
-func (e end) popped() string {
+func (e end) popEvent() string {
 	if e == left {
 		return "lpop"
 	}
@@ -110,12 +110,12 @@ type needle struct {
 	isInt bool
 }
 
-func sought(text []byte) needle {
+func newNeedle(text []byte) needle {
 	n, isInt := num.ParseInt(text)
 	return needle{text, n, isInt}
 }
 
-func (s *needle) is(v listpack.Value) bool {
+func (s *needle) matches(v listpack.Value) bool {
 	if v.IsInt() {
 		return s.isInt && v.Int == s.n
 	}

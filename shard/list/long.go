@@ -14,7 +14,7 @@ type Long struct {
 	items quicklist.List
 }
 
-var _ keyspace.Sequenced = (*Long)(nil)
+var _ keyspace.ListObject = (*Long)(nil)
 
 // New returns an empty list; fill is list-max-listpack-size.
 func New(fill int) *Long { return &Long{items: *quicklist.New(fill)} }
@@ -89,20 +89,20 @@ func (l *Long) Set(ks *keyspace.Keyspace, i int, val []byte) bool {
 
 // Insert puts val before or behind the first element that equals pivot, and
 // tells whether there is one.
-func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, behind bool) bool {
-	want := sought(pivot)
+func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, after bool) bool {
+	want := newNeedle(pivot)
 	c, i := l.items.Front(), 0
-	for ; c.Valid() && !want.is(c.Value()); c.Next() {
+	for ; c.Valid() && !want.matches(c.Value()); c.Next() {
 		i++
 	}
 	if !c.Valid() {
 		return false
 	}
-	if behind {
+	if after {
 		i++
 	}
 	ks.WillInsert(l, i, val)
-	if behind {
+	if after {
 		l.items.InsertAfter(c, val)
 	} else {
 		l.items.InsertBefore(c, val)
@@ -114,12 +114,12 @@ func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, behind bool) boo
 // Remove takes out the elements that equal val: the limit of them that are
 // nearest to an end, or all if limit is not positive. It returns how many.
 func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) (removed int64) {
-	want, i := sought(val), 0
+	want, i := newNeedle(val), 0
 	if from == right {
 		i = l.Len() - 1
 	}
-	for c := l.from(from); c.Valid() && (limit <= 0 || removed < limit); {
-		match := want.is(c.Value())
+	for c := l.cursorFrom(from); c.Valid() && (limit <= 0 || removed < limit); {
+		match := want.matches(c.Value())
 		if match {
 			ks.WillRemove(l, i, 1)
 			l.delete(&c, from)
@@ -138,8 +138,8 @@ func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) 
 }
 
 // delete removes the element at c and moves c away from the end it started at.
-func (l *Long) delete(c *quicklist.Cursor, started end) {
-	if started == left {
+func (l *Long) delete(c *quicklist.Cursor, origin end) {
+	if origin == left {
 		l.items.Delete(c)
 		return
 	}

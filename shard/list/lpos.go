@@ -30,11 +30,11 @@ var lposSpec = command.Spec{
 
 // posQuery is what LPOS looks for.
 type posQuery struct {
-	rank   int64 // the first match that counts, from 1 on
-	from   end
-	count  int64 // matches wanted, 0: all
-	many   bool  // COUNT was given: the answer is an array
-	maxLen int64 // elements to compare, 0: all
+	rank     int64 // the first match that counts, from 1 on
+	from     end
+	count    int64 // matches wanted, 0: all
+	hasCount bool  // COUNT was given: the answer is an array
+	maxLen   int64 // elements to compare, 0: all
 }
 
 func lpos(c *engine.Ctx) {
@@ -43,7 +43,7 @@ func lpos(c *engine.Ctx) {
 		return
 	}
 	l, r, ok := find(c)
-	if !ok || r != 0 && c.Long(int(q.compared(int64(l.Len())))) {
+	if !ok || r != 0 && c.ExceedsBudget(int(q.maxCompared(int64(l.Len())))) {
 		return
 	}
 	var scratch [16]int64
@@ -52,7 +52,7 @@ func lpos(c *engine.Ctx) {
 		found = l.positions(&q, c.Args[2], found)
 	}
 	switch {
-	case q.many:
+	case q.hasCount:
 		c.Out.Array(len(found))
 		for _, i := range found {
 			c.Out.Int(i)
@@ -72,13 +72,13 @@ func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 		case i+1 == len(c.Args):
 			c.Out.Error(reply.ErrSyntax)
 			return q, false
-		case c.Is(i, "RANK"):
-			ok = q.readRank(c, i+1)
-		case c.Is(i, "COUNT"):
-			q.many = true
-			q.count, ok = notNegative(c, i+1, errPosCount)
-		case c.Is(i, "MAXLEN"):
-			q.maxLen, ok = notNegative(c, i+1, errPosMaxLen)
+		case c.ArgIs(i, "RANK"):
+			ok = q.parseRank(c, i+1)
+		case c.ArgIs(i, "COUNT"):
+			q.hasCount = true
+			q.count, ok = nonNegativeArg(c, i+1, errPosCount)
+		case c.ArgIs(i, "MAXLEN"):
+			q.maxLen, ok = nonNegativeArg(c, i+1, errPosMaxLen)
 		default:
 			c.Out.Error(reply.ErrSyntax)
 			return q, false
@@ -93,7 +93,7 @@ func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 // readRank reads the rank, whose sign is a direction. The least integer has no
 // opposite and stays negative: every match counts, and (as the comparison with
 // the count overflows) no count ends the search, as in Redis.
-func (q *posQuery) readRank(c *engine.Ctx, i int) bool {
+func (q *posQuery) parseRank(c *engine.Ctx, i int) bool {
 	rank, ok := c.Int(i)
 	if !ok {
 		return false
@@ -111,17 +111,17 @@ func (q *posQuery) readRank(c *engine.Ctx, i int) bool {
 
 // notNegative reads an argument that must be an integer from 0 on, or writes
 // the error.
-func notNegative(c *engine.Ctx, i int, otherwise reply.Error) (int64, bool) {
+func nonNegativeArg(c *engine.Ctx, i int, errReply reply.Error) (int64, bool) {
 	n, ok := num.ParseInt(c.Args[i])
 	if !ok || n < 0 {
-		c.Out.Error(otherwise)
+		c.Out.Error(errReply)
 		return 0, false
 	}
 	return n, true
 }
 
 // compared returns how many elements of a list are looked at.
-func (q *posQuery) compared(length int64) int64 {
+func (q *posQuery) maxCompared(length int64) int64 {
 	if q.maxLen > 0 {
 		return min(length, q.maxLen)
 	}
@@ -130,15 +130,15 @@ func (q *posQuery) compared(length int64) int64 {
 
 // positions appends the places of the elements that q asks for.
 func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
-	want, length := sought(text), int64(l.Len())
+	want, length := newNeedle(text), int64(l.Len())
 	matches := int64(0)
-	compare := q.compared(length)
-	at := l.from(q.from)
+	compare := q.maxCompared(length)
+	at := l.cursorFrom(q.from)
 	for i := int64(0); i < compare; i++ {
-		if want.is(at.Value()) {
+		if want.matches(at.Value()) {
 			matches++
 			if matches >= q.rank {
-				found = append(found, q.place(i, length))
+				found = append(found, q.index(i, length))
 			}
 			if q.count > 0 && matches-q.rank+1 >= q.count {
 				break
@@ -150,7 +150,7 @@ func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
 }
 
 // place returns the place from the left of the i-th element compared.
-func (q *posQuery) place(i, length int64) int64 {
+func (q *posQuery) index(i, length int64) int64 {
 	if q.from == right {
 		return length - 1 - i
 	}

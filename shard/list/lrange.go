@@ -38,10 +38,10 @@ func lrange(c *engine.Ctx) {
 		return
 	}
 	first, n := span(start, stop, l.Len())
-	if c.Long(n) {
+	if c.ExceedsBudget(n) {
 		return
 	}
-	if c.Slice.Begins() {
+	if c.Slice.IsFirst() {
 		c.Out.Array(n)
 	}
 	skip, n := c.Slice.Window(n)

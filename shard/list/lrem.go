@@ -30,7 +30,7 @@ func lrem(c *engine.Ctx) {
 		return
 	}
 	l, r, ok := find(c)
-	if !ok || r != 0 && c.Long(l.Len()) {
+	if !ok || r != 0 && c.ExceedsBudget(l.Len()) {
 		return
 	}
 	if r == 0 {

@@ -60,23 +60,23 @@ func pop(c *engine.Ctx, at end) {
 		c.Out.Error(reply.WrongArity(c.Name))
 		return
 	}
-	several, n := len(c.Args) == 3, int64(1)
-	if several {
+	hasCount, n := len(c.Args) == 3, int64(1)
+	if hasCount {
 		var ok bool
-		if n, ok = notNegative(c, 2, errNotPositive); !ok {
+		if n, ok = nonNegativeArg(c, 2, errNotPositive); !ok {
 			return
 		}
 	}
 	l, r, ok := find(c)
 	switch {
 	case !ok:
-	case r == 0 && several:
+	case r == 0 && hasCount:
 		c.Out.NullArray()
 	case r == 0:
 		c.Out.Null()
 	case n == 0:
 		c.Out.Array(0)
-	case several:
+	case hasCount:
 		popArray(c, &l, at, n)
 	default:
 		popOne(c, &l, at)
@@ -84,9 +84,9 @@ func pop(c *engine.Ctx, at end) {
 }
 
 func popOne(c *engine.Ctx, l *List, at end) {
-	outermost := l.from(at)
+	outermost := l.cursorFrom(at)
 	writeValue(c.Out, outermost.Value())
-	removeOuter(c, l, at, 1)
+	removeFromEnd(c, l, at, 1)
 }
 
 // popArray answers with up to n elements, n > 0, in the order in which they go.
@@ -94,16 +94,16 @@ func popArray(c *engine.Ctx, l *List, at end, n int64) {
 	count := int(min(n, int64(l.Len())))
 	c.Out.Array(count)
 	l.walk(at, count, func(v listpack.Value) { writeValue(c.Out, v) })
-	removeOuter(c, l, at, count)
+	removeFromEnd(c, l, at, count)
 }
 
 // removeOuter takes n elements off an end, and the key with the last of them.
-func removeOuter(c *engine.Ctx, l *List, at end, n int) {
+func removeFromEnd(c *engine.Ctx, l *List, at end, n int) {
 	if n < l.Len() {
 		l.Drop(at, n)
-		c.Changed(engine.NotifyList, at.popped())
+		c.Changed(engine.NotifyList, at.popEvent())
 		return
 	}
-	c.Changed(engine.NotifyList, at.popped())
+	c.Changed(engine.NotifyList, at.popEvent())
 	c.DeleteEmpty()
 }

@@ -109,7 +109,7 @@ func push(c *engine.Ctx, at end, mustExist bool) {
 		return
 	}
 	l.Push(c.Cfg, at, c.Args[2:]...)
-	c.Changed(engine.NotifyList, at.pushed())
-	c.Ready()
+	c.Changed(engine.NotifyList, at.pushEvent())
+	c.SignalReady()
 	c.Out.Int(int64(l.Len()))
 }

@@ -30,11 +30,11 @@ func popFirst(c *engine.Ctx) {
 	c.Out.Array(2)
 	c.Out.Bulk(c.Key.Name)
 	if len(c.Args) == 3 {
-		popOne(c, &l, endOf(c.Args[2]))
+		popOne(c, &l, parseEnd(c.Args[2]))
 		return
 	}
 	n, _ := num.ParseInt(c.Args[3])
-	popArray(c, &l, endOf(c.Args[2]), n)
+	popArray(c, &l, parseEnd(c.Args[2]), n)
 }
 
 // rotateRow: ~lrotate key LEFT|RIGHT LEFT|RIGHT. It is LMOVE with both keys the
@@ -54,13 +54,13 @@ func rotate(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
-	from, to := endOf(c.Args[2]), endOf(c.Args[3])
-	outermost := l.from(from)
+	from, to := parseEnd(c.Args[2]), parseEnd(c.Args[3])
+	outermost := l.cursorFrom(from)
 	val := outermost.Value().Append(nil)
 	l.Push(c.Cfg, to, val)
 	l.Drop(from, 1)
-	c.Changed(engine.NotifyList, to.pushed())
-	c.Changed(engine.NotifyList, from.popped())
-	c.Ready()
+	c.Changed(engine.NotifyList, to.pushEvent())
+	c.Changed(engine.NotifyList, from.popEvent())
+	c.SignalReady()
 	c.Out.Bulk(val)
 }

@@ -12,7 +12,7 @@ import (
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool { return listpack.Valid(content) && listpack.Pack(content).Len() > 0 },
-		List:   func(fill int) keyspace.Sequenced { return New(fill) },
+		List:   func(fill int) keyspace.ListObject { return New(fill) },
 	}
 }
 

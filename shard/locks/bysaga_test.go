@@ -9,10 +9,10 @@ import (
 
 func TestBySagaIsAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var m BySaga[uint64, int]
+		var m SagaMap[uint64, int]
 		model := map[uint64]*int{}
 		for range 100 {
-			id := rapid.Uint64Range(1, 3*fewSagas).Draw(t, "saga")
+			id := rapid.Uint64Range(1, 3*inlineSagas).Draw(t, "saga")
 			if rapid.Bool().Draw(t, "put") {
 				model[id] = new(int)
 				m.Put(id, model[id])

@@ -9,22 +9,22 @@ import (
 // index finds the entries of single keys. It is a hash table with chains through the entries, and uses their memory again, so
 // that to lock and unlock a key allocates nothing.
 type index struct {
-	buckets []*entry // a power of two, at least as many as entries
-	len     int
-	spare   *entry // a chain
-	spares  int
-	blur    uint8 // how many bits of hashes tests ignore, so that keys collide
+	buckets         []*entry // a power of two, at least as many as entries
+	len             int
+	spare           *entry // a chain
+	spares          int
+	ignoredHashBits uint8 // how many bits of hashes tests ignore, so that keys collide
 }
 
 const (
 	minBuckets = 8
 	// keptName is how many bytes for a name a spare entry keeps.
-	keptName = 256
+	maxReusedNameBytes = 256
 )
 
 // hash ignores the database, as a saga rarely has one name in two databases.
 func (x *index) hash(key Key, seed uint64) uint64 {
-	return xxh3.HashStringSeed(key.Name, seed) >> x.blur
+	return xxh3.HashStringSeed(key.Name, seed) >> x.ignoredHashBits
 }
 
 func (x *index) bucket(hash uint64) **entry { return &x.buckets[hash&uint64(len(x.buckets)-1)] }
@@ -47,7 +47,7 @@ func (x *index) insert(key Key, hash uint64) *entry {
 		x.grow()
 	}
 	if x.spare == nil {
-		x.makeSpares(min(len(key.Name), keptName))
+		x.makeSpares(min(len(key.Name), maxReusedNameBytes))
 	}
 	e := x.spare
 	x.spare = e.next
@@ -92,7 +92,7 @@ func (x *index) remove(e *entry) {
 	if x.len--; x.len == 0 && len(x.buckets) > maxSpare {
 		x.buckets = nil
 	}
-	if cap(e.name) > keptName {
+	if cap(e.name) > maxReusedNameBytes {
 		e.name = nil
 	}
 	if x.spares < maxSpare {

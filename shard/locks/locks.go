@@ -24,12 +24,12 @@ type Table struct {
 	// Seed is the seed for hashes of keys.
 	Seed uint64
 
-	keys    index // keys that are locked or waited for, without All
-	whole   entry // the lock on all keys
-	owners  BySaga[uint64, claims]
-	held    int // locks held, without whole; a shared one counts for each holder
-	crowded int // keys that several sagas share
-	waiting int // waiters in all queues
+	keys        index // keys that are locked or waited for, without All
+	allKeys     entry // the lock on all keys
+	owners      SagaMap[uint64, claims]
+	held        int // locks held, without whole; a shared one counts for each holder
+	multiShared int // keys that several sagas share
+	waiting     int // waiters in all queues
 
 	youngest uint64 // the youngest saga seen
 	arrivals uint64
@@ -77,7 +77,7 @@ type Waiter struct {
 	// Run runs the command; nil for a saga.
 	Run    func()
 	rank   rank
-	shares bool
+	shared bool
 }
 
 // rank orders waiters, the smallest first.
@@ -90,7 +90,7 @@ func (r rank) before(o rank) bool {
 // Len returns how many locks are held or waited for.
 func (t *Table) Len() int {
 	n := t.held + t.waiting
-	if t.whole.owner != 0 {
+	if t.allKeys.owner != 0 {
 		n++
 	}
 	return n
@@ -98,11 +98,11 @@ func (t *Table) Len() int {
 
 // Held tells whether a command on key must wait: somebody holds, or waits for, a lock that conflicts
 // with it.
-func (t *Table) Held(key Key) bool {
+func (t *Table) Blocks(key Key) bool {
 	if key.All {
 		return t.Len() > 0
 	}
-	if t.whole.owner != 0 || len(t.whole.queue) > 0 {
+	if t.allKeys.owner != 0 || len(t.allKeys.queue) > 0 {
 		return true
 	}
 	return t.find(key) != nil
@@ -110,7 +110,7 @@ func (t *Table) Held(key Key) bool {
 
 // Shared tells whether only sagas that share the key hold it, and nobody waits for it.
 func (t *Table) OnlyShared(key Key) bool {
-	if key.All || t.whole.owner != 0 || len(t.whole.queue) > 0 {
+	if key.All || t.allKeys.owner != 0 || len(t.allKeys.queue) > 0 {
 		return false
 	}
 	e := t.find(key)
@@ -119,7 +119,7 @@ func (t *Table) OnlyShared(key Key) bool {
 
 // Taken tells whether a saga has locked the key.
 func (t *Table) Locked(key Key) bool {
-	if t.whole.owner != 0 {
+	if t.allKeys.owner != 0 {
 		return true
 	}
 	e := t.find(key)
@@ -127,16 +127,16 @@ func (t *Table) Locked(key Key) bool {
 }
 
 // Crowded tells whether several sagas share a key.
-func (t *Table) Crowded() bool { return t.crowded > 0 }
+func (t *Table) HasSharedKeys() bool { return t.multiShared > 0 }
 
 // Alone makes the shared lock of a saga exclusive. If others share the key, the saga loses its lock
 // and is queued for an exclusive one; then Alone returns false.
-func (t *Table) Alone(key Key, owner uint64) bool {
+func (t *Table) Upgrade(key Key, owner uint64) bool {
 	e := t.find(key)
 	if e == nil || len(e.sharers) < 2 || !e.heldBy(owner) {
 		return true
 	}
-	t.leave(e, owner)
+	t.removeHolder(e, owner)
 	c := t.owners.Get(owner)
 	c.keys = slices.DeleteFunc(c.keys, func(o *entry) bool { return o == e })
 	t.markDirty(e)
@@ -157,31 +157,31 @@ func (t *Table) Acquire(key Key, owner uint64) bool {
 }
 
 // Share is Acquire for a shared lock on one key. All locks of a saga are shared, or none.
-func (t *Table) Share(key Key, owner uint64) bool {
-	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shares: true})
+func (t *Table) AcquireShared(key Key, owner uint64) bool {
+	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shared: true})
 }
 
 func (t *Table) acquire(w Waiter) bool {
 	t.youngest = max(t.youngest, w.Owner)
-	e, hash := &t.whole, uint64(0)
+	e, hash := &t.allKeys, uint64(0)
 	if !w.Key.All {
 		hash = t.keys.hash(w.Key, t.Seed)
 		e = t.keys.find(w.Key, hash)
 	}
-	if t.whole.owner == w.Owner || e != nil && e.heldBy(w.Owner) {
+	if t.allKeys.owner == w.Owner || e != nil && e.heldBy(w.Owner) {
 		return true
 	}
 	free := false
 	if w.Key.All {
-		free = t.waiting == 0 && t.wholeFree(w.Owner)
+		free = t.waiting == 0 && t.canGrantAll(w.Owner)
 	} else {
-		free = t.admits(e, &w) && (e == nil || len(e.queue) == 0 || w.rank.before(e.queue[0].rank))
+		free = t.canGrant(e, &w) && (e == nil || len(e.queue) == 0 || w.rank.before(e.queue[0].rank))
 	}
 	if free {
 		if e == nil {
 			e = t.keys.insert(w.Key, hash)
 		}
-		t.take(e, &w)
+		t.addHolder(e, &w)
 		return true
 	}
 	if c := t.claims(w.Owner); !slices.Contains(c.waits, w.Key) {
@@ -193,19 +193,19 @@ func (t *Table) acquire(w Waiter) bool {
 }
 
 // Give locks a key for owner before all who wait for it. Nobody may hold it.
-func (t *Table) Give(key Key, owner uint64) {
+func (t *Table) ForceAcquire(key Key, owner uint64) {
 	if t.Locked(key) {
 		panic("locks: given twice: " + key.Name)
 	}
 	t.youngest = max(t.youngest, owner)
-	t.take(t.entry(key), &Waiter{Owner: owner})
+	t.addHolder(t.entry(key), &Waiter{Owner: owner})
 }
 
 // Keys calls f with each key that owner has locked, without All.
 func (t *Table) Keys(owner uint64, f func(Key)) {
 	if c := t.owners.Get(owner); c != nil {
 		for _, e := range c.keys {
-			if e != &t.whole {
+			if e != &t.allKeys {
 				f(Key{Name: string(e.name), DB: e.db})
 			}
 		}
@@ -223,12 +223,12 @@ func (t *Table) Release(owner uint64) {
 		t.cancel(key, owner)
 	}
 	for _, e := range c.keys {
-		if e == &t.whole {
+		if e == &t.allKeys {
 			e.owner = 0
 			t.allDirty = true
 			continue
 		}
-		t.leave(e, owner)
+		t.removeHolder(e, owner)
 		t.markDirty(e)
 	}
 	if t.spares < maxSpare {
@@ -241,19 +241,19 @@ func (t *Table) Release(owner uint64) {
 
 // Stirred tells whether Next may find somebody, as locks were released or queues have changed.
 func (t *Table) MayHaveRunnable() bool {
-	return len(t.dirty) > 0 || t.allDirty || len(t.whole.queue) > 0
+	return len(t.dirty) > 0 || t.allDirty || len(t.allKeys.queue) > 0
 }
 
 // Next removes the next waiter that can go on from its queue. Call it after locks were released, until
 // ok is false. A saga has its lock then. A command is to be run at once, before any other call.
 func (t *Table) Next() (w Waiter, ok bool) {
-	t.spread()
+	t.expandAllDirty()
 	for t.dirtyAt < len(t.dirty) {
 		e := t.dirty[t.dirtyAt]
-		if len(e.queue) > 0 && t.admits(e, &e.queue[0]) {
+		if len(e.queue) > 0 && t.canGrant(e, &e.queue[0]) {
 			w = t.pop(e)
 			if w.Owner != 0 {
-				t.granted(w)
+				t.grant(w)
 			}
 			return w, true
 		}
@@ -262,10 +262,10 @@ func (t *Table) Next() (w Waiter, ok bool) {
 		t.prune(e)
 	}
 	t.dirty, t.dirtyAt = t.dirty[:0], 0
-	if q := t.whole.queue; len(q) > 0 && t.wholeFree(q[0].Owner) {
-		w = t.pop(&t.whole)
+	if q := t.allKeys.queue; len(q) > 0 && t.canGrantAll(q[0].Owner) {
+		w = t.pop(&t.allKeys)
 		if w.Owner != 0 {
-			t.granted(w)
+			t.grant(w)
 		} else {
 			t.allDirty = true
 		}
@@ -276,9 +276,9 @@ func (t *Table) Next() (w Waiter, ok bool) {
 
 // Expel removes all commands from their queues, and returns their Run functions in the order of their
 // arrival.
-func (t *Table) Expel() (runs []func()) {
+func (t *Table) RemoveCommands() (runs []func()) {
 	var out []Waiter
-	expel := func(e *entry) {
+	remove := func(e *entry) {
 		e.queue = slices.DeleteFunc(e.queue, func(w Waiter) bool {
 			if w.Run == nil {
 				return false
@@ -288,9 +288,9 @@ func (t *Table) Expel() (runs []func()) {
 			return true
 		})
 	}
-	expel(&t.whole)
+	remove(&t.allKeys)
 	for e := range t.keys.all() {
-		expel(e)
+		remove(e)
 	}
 	t.allDirty = true
 	slices.SortFunc(out, func(a, b Waiter) int { return cmp.Compare(a.rank.arrival, b.rank.arrival) })
@@ -302,8 +302,8 @@ func (t *Table) Expel() (runs []func()) {
 
 // Holders appends to dst the sagas whose locks conflict with key, without owner, in order of age.
 func (t *Table) Holders(dst []uint64, key Key, owner uint64) []uint64 {
-	if t.whole.owner != 0 && t.whole.owner != owner {
-		dst = append(dst, t.whole.owner)
+	if t.allKeys.owner != 0 && t.allKeys.owner != owner {
+		dst = append(dst, t.allKeys.owner)
 	}
 	if !key.All {
 		if e := t.find(key); e != nil {
@@ -312,7 +312,7 @@ func (t *Table) Holders(dst []uint64, key Key, owner uint64) []uint64 {
 		return dst
 	}
 	for o, c := range t.owners.All() {
-		if o != owner && o != t.whole.owner && len(c.keys) > 0 {
+		if o != owner && o != t.allKeys.owner && len(c.keys) > 0 {
 			dst = append(dst, o)
 		}
 	}
@@ -336,14 +336,14 @@ func (e *entry) holders(dst []uint64, owner uint64) []uint64 {
 }
 
 // Outranked tells whether a saga older than owner waits for key.
-func (t *Table) Outranked(key Key, owner uint64) bool {
+func (t *Table) HasOlderWaiter(key Key, owner uint64) bool {
 	older := func(q []Waiter) bool { return len(q) > 0 && q[0].Owner != 0 && q[0].Owner < owner }
 	e := t.find(key)
-	return older(t.whole.queue) || e != nil && older(e.queue)
+	return older(t.allKeys.queue) || e != nil && older(e.queue)
 }
 
 // Waits returns the keys that owner waits for, nil if there are none.
-func (t *Table) Waits(owner uint64) []Key {
+func (t *Table) WaitingFor(owner uint64) []Key {
 	if t.waiting == 0 {
 		return nil
 	}

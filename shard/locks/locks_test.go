@@ -87,7 +87,7 @@ func TestAllKeys(t *testing.T) {
 		t.Fatal("an older saga was stopped by a younger one that only waits")
 	}
 	l.Wait(key("e"), command("e"))
-	if !l.Held(key("e")) || !l.Held(all) {
+	if !l.Blocks(key("e")) || !l.Blocks(all) {
 		t.Error("who comes later must wait too")
 	}
 	l.Release(1)
@@ -131,20 +131,20 @@ func TestHolders(t *testing.T) {
 
 func TestSharedKey(t *testing.T) {
 	var l Table
-	if !l.Share(key("a"), 5) || !l.Share(key("a"), 6) || !l.Share(key("a"), 5) {
+	if !l.AcquireShared(key("a"), 5) || !l.AcquireShared(key("a"), 6) || !l.AcquireShared(key("a"), 5) {
 		t.Fatal("those who share do not stop each other")
 	}
 	if l.Acquire(key("a"), 7) {
 		t.Fatal("a key that others share was taken")
 	}
-	if l.Share(key("a"), 8) {
+	if l.AcquireShared(key("a"), 8) {
 		t.Fatal("a younger one overtook one that waits")
 	}
-	if !l.Share(key("a"), 4) {
+	if !l.AcquireShared(key("a"), 4) {
 		t.Fatal("an older one was stopped by a younger one that only waits")
 	}
 	l.Wait(key("a"), command("x"))
-	if !l.Locked(key("a")) || !l.Crowded() {
+	if !l.Locked(key("a")) || !l.HasSharedKeys() {
 		t.Error("a shared key is taken")
 	}
 	expect(t, "who is in the way", fmt.Sprint(l.Holders(nil, key("a"), 5)), "[4 6]")
@@ -153,7 +153,7 @@ func TestSharedKey(t *testing.T) {
 	expect(t, "one still has it", granted(&l), "")
 	l.Release(5)
 	expect(t, "one alone", granted(&l), "7")
-	l.Share(key("a"), 9)
+	l.AcquireShared(key("a"), 9)
 	l.Release(7)
 	expect(t, "then all who share, and the command behind those it has met", granted(&l), "8")
 	l.Release(8)
@@ -165,21 +165,21 @@ func TestSharedKey(t *testing.T) {
 func TestAlone(t *testing.T) {
 	var l Table
 	for _, owner := range []uint64{3, 5, 7} {
-		l.Share(key("a"), owner)
+		l.AcquireShared(key("a"), owner)
 	}
-	l.Share(key("b"), 5)
-	if !l.Alone(key("b"), 5) || !l.Alone(key("zz"), 5) {
+	l.AcquireShared(key("b"), 5)
+	if !l.Upgrade(key("b"), 5) || !l.Upgrade(key("zz"), 5) {
 		t.Error("nobody is in the way")
 	}
-	if l.Alone(key("a"), 5) {
+	if l.Upgrade(key("a"), 5) {
 		t.Error("others still have the key")
 	}
-	l.Share(key("a"), 6)
+	l.AcquireShared(key("a"), 6)
 	l.Release(3)
 	expect(t, "one still has it", granted(&l), "")
 	l.Release(7)
 	expect(t, "nobody has it", granted(&l), "5")
-	if !l.Alone(key("a"), 5) || l.Crowded() {
+	if !l.Upgrade(key("a"), 5) || l.HasSharedKeys() {
 		t.Error("it has the key alone")
 	}
 	l.Release(5)
@@ -193,14 +193,14 @@ func TestGivenToAYoungerOne(t *testing.T) {
 	l.Acquire(key("a"), 1)
 	l.Acquire(key("a"), 2)
 	l.Release(1)
-	l.Give(key("a"), 3)
-	if !l.Outranked(key("a"), 3) {
+	l.ForceAcquire(key("a"), 3)
+	if !l.HasOlderWaiter(key("a"), 3) {
 		t.Error("an older saga waits for the key")
 	}
 	expect(t, "while it has it", granted(&l), "")
 	l.Release(3)
 	expect(t, "after it", granted(&l), "2")
-	if l.Outranked(key("a"), 1) {
+	if l.HasOlderWaiter(key("a"), 1) {
 		t.Error("nobody waits any more")
 	}
 }
@@ -211,7 +211,7 @@ func TestGivenToAYoungerOne(t *testing.T) {
 func TestRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		l := Table{Seed: seed, keys: index{blur: uint8(seed%2) * 63}} // with two hashes for all, or as many as there are
+		l := Table{Seed: seed, keys: index{ignoredHashBits: uint8(seed%2) * 63}} // with two hashes for all, or as many as there are
 		ran, waited := 0, 0
 		random := func() Key {
 			if rng.IntN(8) == 0 {
@@ -225,11 +225,11 @@ func TestRandom(t *testing.T) {
 			case 0, 1:
 				if k := random(); owner%2 == 0 || k.All {
 					l.Acquire(k, owner)
-				} else if l.Share(k, owner) && rng.IntN(4) == 0 {
-					l.Alone(k, owner)
+				} else if l.AcquireShared(k, owner) && rng.IntN(4) == 0 {
+					l.Upgrade(k, owner)
 				}
 			case 2:
-				if k := random(); l.Held(k) {
+				if k := random(); l.Blocks(k) {
 					waited++
 					l.Wait(k, func() { ran++ })
 				}
@@ -259,7 +259,7 @@ func check(t *testing.T, l *Table) {
 		}
 		holders := e.holders(nil, 0)
 		held += len(holders)
-		if w := l.whole.owner; w != 0 && slices.ContainsFunc(holders, func(o uint64) bool { return o != w }) {
+		if w := l.allKeys.owner; w != 0 && slices.ContainsFunc(holders, func(o uint64) bool { return o != w }) {
 			t.Fatalf("%v hold %q, and %d all keys", holders, k.Name, w)
 		}
 		if e.owner != 0 && len(e.sharers) > 0 {
@@ -271,18 +271,18 @@ func check(t *testing.T, l *Table) {
 		if !slices.IsSortedFunc(e.queue, func(a, b Waiter) int { return int(a.rank.age) - int(b.rank.age) }) {
 			t.Fatalf("the queue of %q is out of order", k.Name)
 		}
-		free := l.whole.owner == 0 && len(e.queue) > 0 && (!e.held() || e.owner == 0 && e.queue[0].shares)
-		if free && (len(l.whole.queue) == 0 || e.queue[0].rank.before(l.whole.queue[0].rank)) {
+		free := l.allKeys.owner == 0 && len(e.queue) > 0 && (!e.held() || e.owner == 0 && e.queue[0].shared)
+		if free && (len(l.allKeys.queue) == 0 || e.queue[0].rank.before(l.allKeys.queue[0].rank)) {
 			t.Fatalf("the first waiter of %q waits for nobody", k.Name)
 		}
 	}
-	if crowded != l.crowded {
-		t.Fatalf("%d keys have several holders, %d are counted", crowded, l.crowded)
+	if crowded != l.multiShared {
+		t.Fatalf("%d keys have several holders, %d are counted", crowded, l.multiShared)
 	}
 	if held != l.held {
 		t.Fatalf("%d keys are held, %d are counted", held, l.held)
 	}
-	if q := l.whole.queue; len(q) > 0 && l.wholeFree(q[0].Owner) {
+	if q := l.allKeys.queue; len(q) > 0 && l.canGrantAll(q[0].Owner) {
 		t.Fatal("the first waiter for all keys waits for nobody")
 	}
 }
@@ -316,7 +316,7 @@ func BenchmarkHot(b *testing.B) {
 		l.Wait(key("hot"), command(""))
 		l.Release(uint64(i + 1))
 		l.Next()
-		l.Give(key("hot"), uint64(i+2))
+		l.ForceAcquire(key("hot"), uint64(i+2))
 	}
 }
 
@@ -330,7 +330,7 @@ func TestExpel(t *testing.T) {
 	l.Acquire(all, 8)
 	l.Wait(key("b"), note("y"))
 	l.Wait(all, note("z"))
-	for _, run := range l.Expel() {
+	for _, run := range l.RemoveCommands() {
 		run()
 	}
 	expect(t, "in their order", strings.Join(ran, " "), "x y z")

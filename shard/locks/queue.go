@@ -8,25 +8,25 @@ import (
 
 // admits tells whether neither a holder nor an earlier waiter for all keys stops w from having the key
 // of e. It does not check the waiters of that key.
-func (t *Table) admits(e *entry, w *Waiter) bool {
+func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	switch {
-	case e != nil && (e.owner != 0 || len(e.sharers) > 0 && !w.shares):
+	case e != nil && (e.owner != 0 || len(e.sharers) > 0 && !w.shared):
 		return false
-	case t.whole.owner != 0:
-		return t.whole.owner == w.Owner
+	case t.allKeys.owner != 0:
+		return t.allKeys.owner == w.Owner
 	}
-	return len(t.whole.queue) == 0 || w.rank.before(t.whole.queue[0].rank)
+	return len(t.allKeys.queue) == 0 || w.rank.before(t.allKeys.queue[0].rank)
 }
 
 // wholeFree tells whether nobody but owner (0: nobody) holds a lock. It need not check waiters for single
 // keys: once the dirty queues are done, each of them waits for a holder, or for an earlier waiter
 // for all keys.
-func (t *Table) wholeFree(owner uint64) bool {
+func (t *Table) canGrantAll(owner uint64) bool {
 	own := 0
 	if c := t.owners.Get(owner); c != nil {
 		own = len(c.keys)
 	}
-	return t.whole.owner == 0 && t.held == own
+	return t.allKeys.owner == 0 && t.held == own
 }
 
 func (t *Table) claims(owner uint64) *claims {
@@ -49,7 +49,7 @@ func (t *Table) find(key Key) *entry { return t.keys.find(key, t.keys.hash(key, 
 // entry returns the entry of a key, a new one if there is none.
 func (t *Table) entry(key Key) *entry {
 	if key.All {
-		return &t.whole
+		return &t.allKeys
 	}
 	if e := t.find(key); e != nil {
 		return e
@@ -58,15 +58,15 @@ func (t *Table) entry(key Key) *entry {
 }
 
 // take makes w's saga a holder of e.
-func (t *Table) take(e *entry, w *Waiter) {
-	if w.shares {
+func (t *Table) addHolder(e *entry, w *Waiter) {
+	if w.shared {
 		if e.sharers = append(e.sharers, w.Owner); len(e.sharers) == 2 {
-			t.crowded++
+			t.multiShared++
 		}
 	} else {
 		e.owner = w.Owner
 	}
-	if e != &t.whole {
+	if e != &t.allKeys {
 		t.held++
 	}
 	c := t.claims(w.Owner)
@@ -74,7 +74,7 @@ func (t *Table) take(e *entry, w *Waiter) {
 }
 
 // leave ends owner's lock on e, which is not whole.
-func (t *Table) leave(e *entry, owner uint64) {
+func (t *Table) removeHolder(e *entry, owner uint64) {
 	t.held--
 	if e.owner == owner {
 		e.owner = 0
@@ -83,7 +83,7 @@ func (t *Table) leave(e *entry, owner uint64) {
 	i, last := slices.Index(e.sharers, owner), len(e.sharers)-1
 	e.sharers[i] = e.sharers[last]
 	if e.sharers = e.sharers[:last]; last == 1 {
-		t.crowded--
+		t.multiShared--
 	}
 }
 
@@ -100,10 +100,10 @@ func (t *Table) markDirty(e *entry) {
 }
 
 // granted makes w a holder, after it was removed from its queue.
-func (t *Table) granted(w Waiter) {
+func (t *Table) grant(w Waiter) {
 	c := t.claims(w.Owner)
 	c.waits = slices.DeleteFunc(c.waits, func(k Key) bool { return k == w.Key })
-	t.take(t.entry(w.Key), &w)
+	t.addHolder(t.entry(w.Key), &w)
 }
 
 // enqueue adds w to its key's queue, in the order of rank.
@@ -144,7 +144,7 @@ func (t *Table) cancel(key Key, owner uint64) {
 }
 
 // spread replaces allDirty by a list of all entries, in the order of their first waiters.
-func (t *Table) spread() {
+func (t *Table) expandAllDirty() {
 	if !t.allDirty {
 		return
 	}

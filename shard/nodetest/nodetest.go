@@ -20,13 +20,13 @@ import (
 
 // Node has some shards and a log of their changes. Each shard has all slots.
 type Node struct {
-	Log     *changelog.Log
-	Shards  []*shard.Handle
-	Clients []*enginetest.Harness // of the shards
-	Rand    *rand.Rand
-	t       testing.TB
-	sagas   uint64
-	waiting []saga // prepared
+	Log      *changelog.Log
+	Shards   []*shard.Handle
+	Clients  []*enginetest.Harness // of the shards
+	Rand     *rand.Rand
+	t        testing.TB
+	sagas    uint64
+	prepared []saga // prepared
 }
 
 type saga struct {
@@ -68,7 +68,7 @@ func (n *Node) lockShards() (release func()) {
 }
 
 // Work changes something, sometimes on several shards at once.
-func (n *Node) Work() {
+func (n *Node) RandomOp() {
 	defer n.lockShards()()
 	i := n.Rand.IntN(len(n.Shards))
 	switch n.Rand.IntN(12) {
@@ -80,12 +80,12 @@ func (n *Node) Work() {
 			}
 			all = append(all, n.Clients[i].Engine.Changelog())
 		}
-		changelog.Together(all)
+		changelog.AppendCombined(all)
 	case 1:
 		n.prepare()
 	case 2:
-		if len(n.waiting) > 0 {
-			n.end(n.Rand.IntN(len(n.waiting)), n.Rand.IntN(2) == 0)
+		if len(n.prepared) > 0 {
+			n.decide(n.Rand.IntN(len(n.prepared)), n.Rand.IntN(2) == 0)
 		}
 	default:
 		n.change(i)
@@ -129,40 +129,40 @@ func (n *Node) prepare() {
 		}
 		t := engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Now: r.Now, First: true}
 		t.Work = engine.Work{Shard: i, Steps: []engine.SagaStep{{Cmd: r.Cmd, Key: 1, Args: r.Args}}}
-		if n.Clients[i].Engine.Do(&t); t.Result != engine.Ran {
+		if n.Clients[i].Engine.HandleTask(&t); t.Result != engine.Ran {
 			n.t.Fatalf("result %d", t.Result)
 		}
 		s.shards = append(s.shards, i)
 	}
 	n.Log.Prepare(s.Saga, fmt.Append(nil, s.ID))
-	n.waiting = append(n.waiting, s)
+	n.prepared = append(n.prepared, s)
 }
 
 // end ends a prepared saga.
-func (n *Node) end(i int, commit bool) {
-	s := n.waiting[i]
-	n.waiting = slices.Delete(n.waiting, i, i+1)
-	n.Log.Conclude(s.Saga, commit)
+func (n *Node) decide(i int, commit bool) {
+	s := n.prepared[i]
+	n.prepared = slices.Delete(n.prepared, i, i+1)
+	n.Log.Decide(s.Saga, commit)
 	for _, i := range s.shards {
 		kind := engine.TaskAbort
 		if commit {
 			kind = engine.TaskCommit
 		}
-		n.Clients[i].Engine.Do(&engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Kind: kind, Now: n.Clients[i].Now})
+		n.Clients[i].Engine.HandleTask(&engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Kind: kind, Now: n.Clients[i].Now})
 	}
 }
 
 // Conclude ends the prepared sagas.
-func (n *Node) Conclude(commit bool) {
+func (n *Node) DecideAll(commit bool) {
 	defer n.lockShards()()
-	for len(n.waiting) > 0 {
-		n.end(0, commit)
+	for len(n.prepared) > 0 {
+		n.decide(0, commit)
 	}
 }
 
 // Prepared returns the sagas that are prepared, in their order.
 func (n *Node) Prepared() (all []changelog.Saga) {
-	for _, s := range n.waiting {
+	for _, s := range n.prepared {
 		all = append(all, s.Saga)
 	}
 	return all

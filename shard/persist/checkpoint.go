@@ -17,30 +17,30 @@ import (
 
 const (
 	checkpointSuffix = ".checkpoint"
-	unfinishedSuffix = ".new"
+	tempSuffix       = ".new"
 )
 
 // about is what a checkpoint says of its shard. Its first frame has the data up to Time, and its last one has all.
-type about struct {
+type checkpointMeta struct {
 	Shard, First, Slots int
 	Seed                uint64
 	Epoch               uint64
 	Time                int64  // the shard's, Unix milliseconds
 	Position            uint64 // of the log, at which the checkpoint is exact
-	Needed              uint64 // position of the first record that the log needs besides the later ones
+	LogNeededFrom       uint64 // position of the first record that the log needs besides the later ones
 	Keys                int
 }
 
-func (a *about) encode() (b []byte) {
+func (a *checkpointMeta) encode() (b []byte) {
 	for _, n := range []uint64{
-		uint64(a.Shard), uint64(a.First), uint64(a.Slots), a.Seed, a.Epoch, uint64(a.Time), a.Position, a.Needed, uint64(a.Keys),
+		uint64(a.Shard), uint64(a.First), uint64(a.Slots), a.Seed, a.Epoch, uint64(a.Time), a.Position, a.LogNeededFrom, uint64(a.Keys),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	return b
 }
 
-func (a *about) decode(b []byte) bool {
+func (a *checkpointMeta) decode(b []byte) bool {
 	var n [9]uint64
 	if len(b) != 8*len(n) {
 		return false
@@ -51,7 +51,7 @@ func (a *about) decode(b []byte) bool {
 	if n[0] >= slot.Count || n[1] > slot.Count || n[2] == 0 || n[2] > slot.Count-n[1] {
 		return false
 	}
-	*a = about{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
+	*a = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
 	return true
 }
 
@@ -60,7 +60,7 @@ func checkpointName(shard int, position uint64) string {
 }
 
 // checkpointOf returns the shard of a checkpoint's name.
-func checkpointOf(name string) (shard int, position uint64, ok bool) {
+func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 	if !strings.HasSuffix(name, checkpointSuffix) {
 		return 0, 0, false
 	}
@@ -70,21 +70,21 @@ func checkpointOf(name string) (shard int, position uint64, ok bool) {
 
 // checkpoint writes a checkpoint of a shard, which counts once it is published. It returns shard.ErrGone if the shard is
 // not here.
-func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uint64) (a about, size int64, err error) {
-	name := unfinishedName(h.Index)
+func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount func() uint64) (a checkpointMeta, size int64, err error) {
+	name := tempName(h.Index)
 	f, err := s.o.FS.Create(name)
 	if err != nil {
 		return a, 0, err
 	}
 	w := &checkpointFile{File: f}
-	how := shard.Copy{Load: load}
+	opts := shard.SnapshotOptions{CommandCount: commandCount}
 	if d := s.o.Driver; d != nil {
-		how.Sleep, how.Chunk = d.Sleep, d.Chunk()
+		opts.Sleep, opts.ChunkSize = d.Sleep, d.ChunkSize()
 	}
-	trusted, cancel := s.syncer.whileTrusted(ctx)
+	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
 	defer cancel()
-	if a, err = w.copy(trusted, h, how); errors.Is(err, context.Canceled) && ctx.Err() == nil {
-		err = ErrLost
+	if a, err = w.writeShard(healthyCtx, h, opts); errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		err = ErrSyncFailed
 	}
 	if err == nil {
 		err = f.Sync()
@@ -101,13 +101,13 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, load func() uin
 	return a, w.size, nil
 }
 
-func unfinishedName(shard int) string { return fmt.Sprintf("%04d%s", shard, unfinishedSuffix) }
+func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
 // publish makes checkpoints replace those before, and returns their names.
-func publish(fs disk.FS, made ...about) (names []string, err error) {
-	for _, a := range made {
+func publish(fs disk.FS, checkpoints ...checkpointMeta) (names []string, err error) {
+	for _, a := range checkpoints {
 		names = append(names, checkpointName(a.Shard, a.Position))
-		if err := fs.Rename(unfinishedName(a.Shard), names[len(names)-1]); err != nil {
+		if err := fs.Rename(tempName(a.Shard), names[len(names)-1]); err != nil {
 			return nil, err
 		}
 	}
@@ -116,7 +116,7 @@ func publish(fs disk.FS, made ...about) (names []string, err error) {
 
 // syncTo makes the log durable up to a position.
 func (s *Store) syncTo(position uint64) error {
-	s.log.Pass()
+	s.log.Flush()
 	for s.syncer.durable.Load() < position {
 		if err := s.Sync(); err != nil {
 			return err
@@ -143,10 +143,10 @@ func (w *checkpointFile) write(body []byte) error {
 }
 
 // copy writes the shard's data.
-func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, how shard.Copy) (a about, err error) {
+func (w *checkpointFile) writeShard(ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions) (a checkpointMeta, err error) {
 	a.Shard = h.Index
 	h.Call(func(e *engine.Engine) {
-		a.First, a.Slots, a.Seed = e.KS.Origin()
+		a.First, a.Slots, a.Seed = e.KS.Params()
 		a.Epoch, a.Time = e.Epoch(), e.KS.Now()
 	})
 	if _, err = w.Write([]byte(checkpointMagic)); err != nil {
@@ -156,15 +156,15 @@ func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, how shard.Co
 		return a, err
 	}
 	var last []byte
-	how.Write = w.write
-	how.Exact = func(e *engine.Engine, rest []byte, at shard.Point) {
-		last, a.Epoch, a.Time = rest, e.Epoch(), e.KS.Now()
-		a.Position, a.Needed = at.Position, at.Needed
+	opts.Write = w.write
+	opts.OnConsistent = func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
+		last, a.Epoch, a.Time = finalOps, e.Epoch(), e.KS.Now()
+		a.Position, a.LogNeededFrom = at.Position, at.LogNeededFrom
 		for db := range keyspace.Databases {
 			a.Keys += e.KS.Len(db)
 		}
 	}
-	err = h.Copy(ctx, how)
+	err = h.Snapshot(ctx, opts)
 	if err == nil && len(last) > 0 {
 		err = w.write(last)
 	}
@@ -178,13 +178,13 @@ func (w *checkpointFile) copy(ctx context.Context, h *shard.Handle, how shard.Co
 }
 
 // sweep removes all checkpoints but those in keep.
-func (s *Store) sweep(keep []string) error {
+func (s *Store) removeOldCheckpoints(keep []string) error {
 	names, err := s.o.FS.List()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if _, _, is := checkpointOf(name); is && !slices.Contains(keep, name) {
+		if _, _, is := parseCheckpointName(name); is && !slices.Contains(keep, name) {
 			if err := s.o.FS.Remove(name); err != nil {
 				return err
 			}

@@ -22,15 +22,15 @@ func written(t *testing.T, seed uint64) *node {
 	n.start()
 	for range 2 {
 		for range 200 {
-			n.Work()
+			n.RandomOp()
 		}
-		n.Log.Pass()
+		n.Log.Flush()
 		n.checkpoint()
 	}
 	for range 50 {
-		n.Work()
+		n.RandomOp()
 	}
-	n.Log.Pass()
+	n.Log.Flush()
 	return n
 }
 
@@ -44,10 +44,10 @@ func TestDamage(t *testing.T) {
 	for _, name := range names {
 		whole, _ := n.fs.ReadFile(name)
 		for range 40 {
-			damaged := n.fs.Copy()
+			damaged := n.fs.AfterProcessExit()
 			b := append([]byte(nil), whole...)
 			b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
-			damaged.Write(name, b)
+			damaged.SetFile(name, b)
 			store, _, err := persist.Open(n.options(damaged))
 			if err == nil {
 				_ = store.Close()
@@ -67,7 +67,7 @@ func TestDamage(t *testing.T) {
 		}
 	}
 	for _, name := range names { // a file that is gone
-		damaged := n.fs.Copy()
+		damaged := n.fs.AfterProcessExit()
 		if err := damaged.Remove(name); err != nil {
 			t.Fatal(err)
 		}
@@ -101,8 +101,8 @@ func TestFullDisk(t *testing.T) {
 		})
 		safe := n.Log.Committed()
 		for range 300 { // more than a segment
-			n.Work()
-			n.Log.Pass()
+			n.RandomOp()
+			n.Log.Flush()
 		}
 		if !n.store.Full() || n.Log.Committed() != safe {
 			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Committed(), safe)
@@ -111,7 +111,7 @@ func TestFullDisk(t *testing.T) {
 		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 		n.safe = n.Log.Last()
 		old := n.store
-		n.fs = n.fs.Crash(1)
+		n.fs = n.fs.AfterPowerLoss(1)
 		n.start()
 		if err := old.Close(); err != nil {
 			t.Error(err)
@@ -134,7 +134,7 @@ func TestNoRoomAhead(t *testing.T) {
 	}
 	n.fs.SetFail(nil)
 	await(t, "room", func() bool { return !n.store.Full() })
-	n.Work()
+	n.RandomOp()
 }
 
 // TestFailedSync: after a sync has failed nothing counts as safe before the log is written anew. If the system has dropped a part of
@@ -150,7 +150,7 @@ func dropEnd(fs *disk.Memory) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 	b, _ := fs.ReadFile(names[len(names)-1])
 	clear(b[len(b)-24:])
-	fs.Write(names[len(names)-1], b)
+	fs.SetFile(names[len(names)-1], b)
 }
 
 func failSync(t *testing.T, dropped bool) {
@@ -164,37 +164,37 @@ func failSync(t *testing.T, dropped bool) {
 		}
 		return nil
 	})
-	r := n.Log.Read(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
+	r := n.Log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
 	defer r.Close()
 	safe := n.Log.Committed()
-	n.Work()
+	n.RandomOp()
 	for n.Log.Last() == safe {
-		n.Work()
+		n.RandomOp()
 	}
-	n.Log.Pass()
+	n.Log.Flush()
 	await(t, "the failure", n.store.Full)
-	if err := n.store.Sync(); !errors.Is(err, persist.ErrLost) || n.Log.Committed() != safe || !n.store.Due(100, 1<<30) {
-		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Committed(), n.Log.Last(), n.store.Due(100, 1<<30))
+	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != safe || !n.store.CheckpointDue(100, 1<<30) {
+		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
 	}
 	if dropped {
 		dropEnd(n.fs)
 	}
-	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrLost) { // a prepared saga may need the damaged part
+	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrSyncFailed) { // a prepared saga may need the damaged part
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
 			if dropped && n.Log.Committed() != safe {
 				t.Error("the log is safe before all shards are on the disk")
 			}
-			n.Work() // sagas end
+			n.RandomOp() // sagas end
 			return 0
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n.Log.Pass()
+	n.Log.Flush()
 	await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 	n.safe = n.Log.Last()
 	old := n.store
-	n.fs = n.fs.Crash(1)
+	n.fs = n.fs.AfterPowerLoss(1)
 	n.start()
 	_ = old.Close()
 }
@@ -215,12 +215,12 @@ func TestRepair(t *testing.T) {
 		}
 		whole, _ := n.fs.ReadFile(name)
 		for range 20 {
-			damaged := n.fs.Copy()
+			damaged := n.fs.AfterProcessExit()
 			b := append([]byte(nil), whole...)
 			for range 1 + n.rand.IntN(3) {
 				b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
 			}
-			damaged.Write(name, b)
+			damaged.SetFile(name, b)
 			told, err := persist.Repair(damaged, true)
 			if err != nil {
 				t.Fatal(err)
@@ -253,8 +253,8 @@ func TestSyncWhileWritesFail(t *testing.T) {
 	n := written(t, 9)
 	n.store.SetPolicy(persist.Never)
 	for range 400 { // several segments that nobody has synced
-		n.Work()
-		n.Log.Pass()
+		n.RandomOp()
+		n.Log.Flush()
 	}
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "write" {
@@ -263,8 +263,8 @@ func TestSyncWhileWritesFail(t *testing.T) {
 		return nil
 	})
 	for !n.store.Full() {
-		n.Work()
-		n.Log.Pass()
+		n.RandomOp()
+		n.Log.Flush()
 	}
 	if err := n.store.Sync(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a sync while writes fail: %v", err)
@@ -276,7 +276,7 @@ func TestSyncWhileWritesFail(t *testing.T) {
 	}
 	n.safe = n.Log.Last()
 	old := n.store
-	n.fs = n.fs.Crash(4)
+	n.fs = n.fs.AfterPowerLoss(4)
 	n.start()
 	_ = old.Close()
 }

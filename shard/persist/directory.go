@@ -12,7 +12,7 @@ import (
 // The functions in this file work on a directory of the operating system that no Store has open.
 
 // ownName matches the names of all files that a Store creates.
-var ownName = regexp.MustCompile(`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
+var storeFileName = regexp.MustCompile(`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
 
 // Created returns when a Store was first opened in dir. ok is false if that has never happened.
 func Created(dir string) (at time.Time, ok bool) {
@@ -24,13 +24,13 @@ func Created(dir string) (at time.Time, ok bool) {
 }
 
 // Foreign reports whether dir has never held a Store and contains files of something else.
-func Foreign(dir string) bool {
+func HasUnrelatedFiles(dir string) bool {
 	if _, ok := Created(dir); ok {
 		return false
 	}
 	entries, _ := os.ReadDir(dir) // Opening the store reports the error.
 	for _, e := range entries {
-		if name := e.Name(); !ownName.MatchString(name) && name != "lost+found" && !strings.HasPrefix(name, ".") {
+		if name := e.Name(); !storeFileName.MatchString(name) && name != "lost+found" && !strings.HasPrefix(name, ".") {
 			return true
 		}
 	}
@@ -41,7 +41,7 @@ func Foreign(dir string) bool {
 func ReleaseReserved(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if info, statErr := e.Info(); statErr == nil && ownName.MatchString(e.Name()) && filepath.Ext(e.Name()) == ".log" {
+		if info, statErr := e.Info(); statErr == nil && storeFileName.MatchString(e.Name()) && filepath.Ext(e.Name()) == ".log" {
 			err = errors.Join(err, os.Truncate(filepath.Join(dir, e.Name()), info.Size()))
 		}
 	}
@@ -53,7 +53,7 @@ func ReleaseReserved(dir string) error {
 func Remove(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if ownName.MatchString(e.Name()) && e.Name() != identityName {
+		if storeFileName.MatchString(e.Name()) && e.Name() != identityName {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}

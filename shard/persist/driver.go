@@ -11,11 +11,11 @@ type Driver interface {
 	// Locker is held during a sync.
 	sync.Locker
 	// Stir asks for a call of Tend. It must not block.
-	Stir()
+	Wake()
 	Now() time.Time
 	// Sleep and Chunk are those of shard.Copy.
 	Sleep(time.Duration)
-	Chunk() int
+	ChunkSize() int
 }
 
 // Tend reserves room for the log, and makes that durable if the policy wants it. tick tells that another second has passed.
@@ -24,9 +24,9 @@ func (s *Store) Maintain(tick bool) { s.maintain(tick && Policy(s.policy.Load())
 // Retry tries again to write what the disk has not taken, if there is any.
 func (s *Store) RetryWrites() {
 	s.mu.Lock()
-	waits := s.failed.err != nil
+	failing := s.failed.err != nil
 	s.mu.Unlock()
-	if waits {
+	if failing {
 		s.retry()
 	}
 }

@@ -6,26 +6,26 @@ import (
 )
 
 // retryEvery is how often a write is tried again that has failed.
-const retryEvery = 200 * time.Millisecond
+const retryInterval = 200 * time.Millisecond
 
 // failed has what could not be written. It is kept in memory, and nobody hears of these changes, until the disk takes
 // it. There is little of it: clients with a part in it are not read, and writes are refused.
-type failed struct {
+type writeFailure struct {
 	err     error // nil: nothing has failed
-	records []waiting
+	records []unwritten
 }
 
-type waiting struct {
+type unwritten struct {
 	records []byte
 	end     uint64
 }
 
-func (f *failed) keep(records []byte, end uint64) {
-	f.records = append(f.records, waiting{slices.Clone(records), end})
+func (f *writeFailure) buffer(records []byte, end uint64) {
+	f.records = append(f.records, unwritten{slices.Clone(records), end})
 }
 
 // begin begins to try again.
-func (f *failed) begin(s *Store, err error) {
+func (f *writeFailure) startRetrying(s *Store, err error) {
 	f.err = err
 	s.setFull(true)
 	s.o.Logger.Error("the log cannot be written to the disk: writes wait, and new ones are refused, until it can", "error", err)
@@ -33,11 +33,11 @@ func (f *failed) begin(s *Store, err error) {
 		return
 	}
 	go func() {
-		ticker := time.NewTicker(retryEvery)
+		ticker := time.NewTicker(retryInterval)
 		defer ticker.Stop()
 		for {
 			select {
-			case <-s.syncer.end:
+			case <-s.syncer.quit:
 				return
 			case <-ticker.C:
 				if s.retry() {
@@ -73,8 +73,8 @@ func (s *Store) retry() bool {
 		}
 		s.failed.records = s.failed.records[1:]
 	}
-	s.failed = failed{}
+	s.failed = writeFailure{}
 	s.reserve()
-	s.written(s.reader)
+	s.commitWritten(s.reader)
 	return true
 }

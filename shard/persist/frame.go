@@ -22,7 +22,7 @@ const (
 	checkpointMagic = "troupe\x02\x01"
 	spoolMagic      = "troupe\x03\x01"
 	magicBytes      = len(logMagic)
-	frameHead       = 24
+	frameHeaderSize = 24
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -63,7 +63,7 @@ type frame struct {
 }
 
 // frames reads the frames of a file.
-type frames struct {
+type frameReader struct {
 	name   string
 	in     *bufio.Reader
 	close  func() error
@@ -71,21 +71,21 @@ type frames struct {
 	atEnd  bool  // after errEnd: there is nothing behind the last frame
 	buf    []byte
 	// keep makes frames stay valid. Else each is until the next one is read.
-	keep  bool
-	block []byte // memory for frames to keep
+	retain bool
+	block  []byte // memory for frames to keep
 }
 
 // errEnd means that the rest of a file is not a frame: it has ended, or is damaged.
-var errEnd = errors.New("persist: no more frames")
+var errNoFrame = errors.New("persist: no more frames")
 
 // open checks the magic number.
-func open(name, magic string, file io.ReadCloser) (*frames, error) {
-	f := &frames{name: name, in: bufio.NewReaderSize(file, 1<<20), close: file.Close}
+func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error) {
+	f := &frameReader{name: name, in: bufio.NewReaderSize(file, 1<<20), close: file.Close}
 	var b [magicBytes]byte
 	_, err := io.ReadFull(f.in, b[:])
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), err == nil && b == [magicBytes]byte{}:
-		return f, errEnd // a crash came before it was written
+		return f, errNoFrame // a crash came before it was written
 	case err != nil:
 		return f, fmt.Errorf("%s: %w", name, err)
 	case string(b[:magicBytes-1]) != magic[:magicBytes-1]:
@@ -98,45 +98,45 @@ func open(name, magic string, file io.ReadCloser) (*frames, error) {
 }
 
 // next reads the next frame, or returns errEnd.
-func (f *frames) next() (r frame, err error) {
-	head, err := f.in.Peek(frameHead)
-	if len(head) < frameHead {
+func (f *frameReader) next() (r frame, err error) {
+	head, err := f.in.Peek(frameHeaderSize)
+	if len(head) < frameHeaderSize {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return r, fmt.Errorf("%s: %w", f.name, err)
 		}
 		f.atEnd = len(head) == 0
-		return r, errEnd
+		return r, errNoFrame
 	}
 	size, sum := int64(binary.LittleEndian.Uint32(head)), binary.LittleEndian.Uint32(head[4:])
 	r.end, r.durable = binary.LittleEndian.Uint64(head[8:]), binary.LittleEndian.Uint64(head[16:])
 	check := crc32.Update(0, castagnoli, head[8:])
 	if r.end == 0 {
-		return r, errEnd // as in space that was reserved
+		return r, errNoFrame // as in space that was reserved
 	}
-	_, _ = f.in.Discard(frameHead)
+	_, _ = f.in.Discard(frameHeaderSize)
 	if r.body, err = f.read(size); err != nil {
 		return r, err
 	}
 	if crc32.Update(check, castagnoli, r.body) != sum {
-		return r, errEnd
+		return r, errNoFrame
 	}
-	f.offset += frameHead + size
+	f.offset += frameHeaderSize + size
 	return r, nil
 }
 
 // read reads a body. Its memory grows with what is there, not with what the length says.
-func (f *frames) read(size int64) ([]byte, error) {
+func (f *frameReader) read(size int64) ([]byte, error) {
 	const step = 1 << 20
 	b := f.buf[:0]
 	switch {
-	case f.keep && size <= step/8:
+	case f.retain && size <= step/8:
 		if cap(f.block)-len(f.block) < int(size) {
 			f.block = make([]byte, 0, step)
 		}
 		at := len(f.block)
 		f.block = f.block[:at+int(size)]
 		b = f.block[at:at:len(f.block)]
-	case f.keep:
+	case f.retain:
 		b = make([]byte, 0, min(size, step))
 	}
 	for int64(len(b)) < size {
@@ -147,30 +147,30 @@ func (f *frames) read(size int64) ([]byte, error) {
 		}
 		b = b[:at+n]
 		if _, err := io.ReadFull(f.in, b[at:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, errEnd
+			return nil, errNoFrame
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	if !f.keep && cap(b) <= 4*step {
+	if !f.retain && cap(b) <= 4*step {
 		f.buf = b
 	}
 	return b, nil
 }
 
 // furthest is how far behind an unfinished write the log can go on: less than this.
-const furthest = 1 << 40
+const maxPositionJump = 1 << 40
 
 // torn tells whether a file's rest from an offset on can be the end of a write that was not finished: there is no
 // whole frame in it that says that the log was durable beyond position end.
-func torn(rest []byte, end uint64) bool {
-	for at := 0; at+frameHead <= len(rest); at++ {
+func isTornWrite(rest []byte, end uint64) bool {
+	for at := 0; at+frameHeaderSize <= len(rest); at++ {
 		h := rest[at:]
 		size, stop := uint64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint64(h[8:])
-		if stop <= end || stop > end+furthest || size > uint64(len(h)-frameHead) {
+		if stop <= end || stop > end+maxPositionJump || size > uint64(len(h)-frameHeaderSize) {
 			continue
 		}
-		if crc32.Checksum(h[8:frameHead+size], castagnoli) == binary.LittleEndian.Uint32(h[4:]) &&
+		if crc32.Checksum(h[8:frameHeaderSize+size], castagnoli) == binary.LittleEndian.Uint32(h[4:]) &&
 			binary.LittleEndian.Uint64(h[16:]) > end {
 			return false
 		}

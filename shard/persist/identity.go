@@ -12,7 +12,7 @@ import (
 const identityName = "identity"
 
 // identify returns the number of the directory, or gives it one.
-func identify(fs disk.FS, names []string) (uint64, error) {
+func loadOrCreateID(fs disk.FS, names []string) (uint64, error) {
 	if slices.Contains(names, identityName) {
 		b, err := fs.ReadFile(identityName)
 		if err != nil || len(b) == 8 {
@@ -23,7 +23,7 @@ func identify(fs disk.FS, names []string) (uint64, error) {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails: it ends the process instead
 	b[0] |= 1              // not 0
-	f, err := fs.Create(identityName + unfinishedSuffix)
+	f, err := fs.Create(identityName + tempSuffix)
 	if err != nil {
 		return 0, err
 	}
@@ -32,7 +32,7 @@ func identify(fs disk.FS, names []string) (uint64, error) {
 	}
 	_ = f.Close()
 	if err == nil {
-		err = fs.Rename(identityName+unfinishedSuffix, identityName)
+		err = fs.Rename(identityName+tempSuffix, identityName)
 	}
 	if err == nil {
 		err = fs.SyncDir()

@@ -19,7 +19,7 @@ import (
 type Restored struct {
 	ID uint64 // a random number that the directory has for good, not 0
 	replay.State
-	Cut int64 // bytes of an unfinished write that were cut off
+	TruncatedBytes int64 // bytes of an unfinished write that were cut off
 }
 
 // Open reads what an earlier process has left, and starts to write.
@@ -28,7 +28,7 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{o: o, shards: map[int]*loading{}, promoted: map[int]*keyspace.Keyspace{}}
+	l := &loader{o: o, shards: map[int]*loadedShard{}, promoted: map[int]*keyspace.Keyspace{}}
 	if err := l.find(names); err != nil {
 		return nil, nil, err
 	}
@@ -39,11 +39,11 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err := l.readLog(found); err != nil {
 		return nil, nil, err
 	}
-	if found.ID, err = identify(o.FS, names); err != nil {
+	if found.ID, err = loadOrCreateID(o.FS, names); err != nil {
 		return nil, nil, err
 	}
 	for _, g := range l.segments {
-		if err := syncLeft(o.FS, g.name()); err != nil {
+		if err := syncExisting(o.FS, g.name()); err != nil {
 			return nil, nil, err
 		}
 		if g.size >= int64(magicBytes) { // A process that crashed has not released the space that it had reserved.
@@ -58,14 +58,14 @@ func Open(o Options) (*Store, *Restored, error) {
 	}
 	for n, ks := range l.promoted { // the order has no effect
 		if d := found.Shards[n]; d.KS == ks {
-			o.Log.Bring(n, d.Epoch, ks)
+			o.Log.LogShardData(n, d.Epoch, ks)
 		}
 	}
 	return s, found, s.Sync()
 }
 
 // syncLeft makes a file durable that an earlier process has written. That may have ended before it synced, and what comes next builds on it.
-func syncLeft(fs disk.FS, name string) error {
+func syncExisting(fs disk.FS, name string) error {
 	f, err := fs.Append(name)
 	if err != nil {
 		return err
@@ -78,32 +78,32 @@ type loader struct {
 	o           Options
 	checkpoints map[int]uint64 // their positions, by shard
 	segments    []segment
-	shards      map[int]*loading
+	shards      map[int]*loadedShard
 	promoted    map[int]*keyspace.Keyspace // what Options.Former has returned
 	end         uint64                     // of the log
-	cut         int64
+	truncated   int64
 	progress    progress
 }
 
 // loading is a shard whose checkpoint was read.
-type loading struct {
+type loadedShard struct {
 	*replay.Data
-	epoch    uint64
-	position uint64 // of the checkpoint: what the log has before that is in it
-	needed   uint64 // position from which on the checkpoint needs the log
+	epoch         uint64
+	position      uint64 // of the checkpoint: what the log has before that is in it
+	logNeededFrom uint64 // position from which on the checkpoint needs the log
 }
 
 // find finds the newest checkpoint of each shard, and the segments of the log.
 func (l *loader) find(names []string) error {
 	l.checkpoints = map[int]uint64{}
 	for _, name := range names {
-		if strings.HasSuffix(name, unfinishedSuffix) {
+		if strings.HasSuffix(name, tempSuffix) {
 			if err := l.o.FS.Remove(name); err != nil {
 				return err
 			}
 			continue
 		}
-		if n, position, ok := checkpointOf(name); ok {
+		if n, position, ok := parseCheckpointName(name); ok {
 			l.checkpoints[n] = max(l.checkpoints[n], position)
 		}
 		var g segment
@@ -119,12 +119,12 @@ func (l *loader) find(names []string) error {
 func (l *loader) readCheckpoints() error {
 	var mu sync.Mutex
 	var errs []error
-	var all sync.WaitGroup
-	turn := make(chan struct{}, runtime.GOMAXPROCS(0))
+	var wg sync.WaitGroup
+	sem := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for n, position := range l.checkpoints { // the order has no effect
-		all.Go(func() {
-			turn <- struct{}{}
-			defer func() { <-turn }()
+		wg.Go(func() {
+			sem <- struct{}{}
+			defer func() { <-sem }()
 			s, err := l.readCheckpoint(n, position)
 			mu.Lock()
 			defer mu.Unlock()
@@ -134,32 +134,32 @@ func (l *loader) readCheckpoints() error {
 			l.shards[n] = s
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
-func (l *loader) readCheckpoint(n int, position uint64) (*loading, error) {
+func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 	name := checkpointName(n, position)
 	file, err := l.o.FS.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	f, err := open(name, checkpointMagic, file)
+	f, err := newFrameReader(name, checkpointMagic, file)
 	if err != nil {
-		return nil, unfinished(f, err)
+		return nil, incompleteCheckpoint(f, err)
 	}
 	first, err := f.next()
-	var a about
+	var a checkpointMeta
 	if err != nil || !a.decode(first.body) {
-		return nil, unfinished(f, err)
+		return nil, incompleteCheckpoint(f, err)
 	}
-	s := &loading{Data: replay.NewData(l.o.Makers, a.First, a.Slots, a.Seed)}
-	s.Lenient = first.durable == repaired
+	s := &loadedShard{Data: replay.NewData(l.o.Makers, a.First, a.Slots, a.Seed)}
+	s.Lenient = first.durable == repairedFlag
 	for {
 		r, err := f.next()
 		if err != nil {
-			return nil, unfinished(f, err)
+			return nil, incompleteCheckpoint(f, err)
 		}
 		if len(r.body) == 0 {
 			break
@@ -172,17 +172,17 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loading, error) {
 	s.Finish()
 	last, err := f.next()
 	if err != nil || !a.decode(last.body) || a.Position != position || a.Shard != n {
-		return nil, unfinished(f, err)
+		return nil, incompleteCheckpoint(f, err)
 	}
-	s.epoch, s.position, s.needed = a.Epoch, a.Position, a.Needed
+	s.epoch, s.position, s.logNeededFrom = a.Epoch, a.Position, a.LogNeededFrom
 	s.KS.Advance(a.Time)
 	return s, nil
 }
 
 // unfinished returns the error for a checkpoint whose end is missing, unless reading it has failed otherwise. A
 // checkpoint gets its name only once it is complete.
-func unfinished(f *frames, err error) error {
-	if err == nil || errors.Is(err, errEnd) {
+func incompleteCheckpoint(f *frameReader, err error) error {
+	if err == nil || errors.Is(err, errNoFrame) {
 		return corrupt(f.name, f.offset, "it does not go on as it should")
 	}
 	return err
@@ -193,9 +193,9 @@ func unfinished(f *frames, err error) error {
 func (l *loader) readLog(found *Restored) error {
 	r := replay.New(l.o.Makers, false)
 	defer r.Close()
-	if r.Parted = l.o.Parted; l.o.Former != nil {
-		r.Former = func(n int, epoch uint64) *keyspace.Keyspace {
-			ks := l.o.Former(n, epoch)
+	if r.KeepHandedOff = l.o.KeepHandedOff; l.o.PromotedData != nil {
+		r.PromotedData = func(n int, epoch uint64) *keyspace.Keyspace {
+			ks := l.o.PromotedData(n, epoch)
 			if ks != nil {
 				l.promoted[n] = ks
 			}
@@ -206,21 +206,21 @@ func (l *loader) readLog(found *Restored) error {
 		l.end = l.segments[0].start
 	}
 	for n, s := range l.shards {
-		if s.needed < l.end || len(l.segments) == 0 {
-			return fmt.Errorf("the log is %w: the part from position %d on is missing, which %s needs", ErrCorrupt, s.needed, checkpointName(n, s.position))
+		if s.logNeededFrom < l.end || len(l.segments) == 0 {
+			return fmt.Errorf("the log is %w: the part from position %d on is missing, which %s needs", ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
 		}
-		r.Put(n, s.Data, s.epoch, s.position)
+		r.Install(n, s.Data, s.epoch, s.position)
 	}
 	for i, g := range l.segments {
 		if g.start != l.end {
 			return fmt.Errorf("%s is %w: the log has a gap before it, from position %d on", g.name(), ErrCorrupt, l.end)
 		}
-		whole, err := l.readSegment(r, &l.segments[i])
+		intact, err := l.readSegment(r, &l.segments[i])
 		if err != nil {
 			return err
 		}
-		if !whole || i+1 < len(l.segments) && l.end < l.segments[i+1].start {
-			if err := l.cutOff(i); err != nil {
+		if !intact || i+1 < len(l.segments) && l.end < l.segments[i+1].start {
+			if err := l.truncateTail(i); err != nil {
 				return err
 			}
 			break
@@ -231,22 +231,22 @@ func (l *loader) readLog(found *Restored) error {
 			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint", checkpointName(n, s.position), ErrCorrupt, l.end)
 		}
 	}
-	state, err := r.End()
+	state, err := r.Finish()
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
-	found.State, found.Cut = *state, l.cut
+	found.State, found.TruncatedBytes = *state, l.truncated
 	return nil
 }
 
 // readSegment reads a segment, and tells whether all of it is whole frames.
-func (l *loader) readSegment(r *replay.Replay, g *segment) (whole bool, err error) {
+func (l *loader) readSegment(r *replay.Replay, g *segment) (intact bool, err error) {
 	f, err := l.open(*g)
-	if err != nil && !errors.Is(err, errEnd) {
+	if err != nil && !errors.Is(err, errNoFrame) {
 		return false, err
 	}
 	defer f.close()
-	f.keep = true
+	f.retain = true
 	for err == nil {
 		var next frame
 		if next, err = f.next(); err != nil {
@@ -259,30 +259,30 @@ func (l *loader) readSegment(r *replay.Replay, g *segment) (whole bool, err erro
 		if next.end <= l.end {
 			return false, corrupt(f.name, f.offset, "its positions do not grow")
 		}
-		if err := r.Records(next.body, next.end); err != nil {
+		if err := r.Apply(next.body, next.end); err != nil {
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
 		l.end = next.end
 		l.progress.add(int64(len(next.body)), l.o.Progress)
 	}
-	if !errors.Is(err, errEnd) {
+	if !errors.Is(err, errNoFrame) {
 		return false, err
 	}
 	g.size = f.offset
 	return f.atEnd, nil
 }
 
-func (l *loader) open(g segment) (*frames, error) {
+func (l *loader) open(g segment) (*frameReader, error) {
 	file, err := l.o.FS.Open(g.name())
 	if err != nil {
 		return nil, err
 	}
-	return open(g.name(), logMagic, file)
+	return newFrameReader(g.name(), logMagic, file)
 }
 
 // cutOff removes what the log has after the last whole frame of a segment, if it can be what a crash has left
 // unfinished.
-func (l *loader) cutOff(i int) error {
+func (l *loader) truncateTail(i int) error {
 	for k, g := range l.segments[i:] {
 		file, err := l.o.FS.Open(g.name())
 		if err != nil {
@@ -296,10 +296,10 @@ func (l *loader) cutOff(i int) error {
 		if err2 != nil {
 			return err2
 		}
-		if err == nil && !torn(rest, l.end) {
+		if err == nil && !isTornWrite(rest, l.end) {
 			return corrupt(l.segments[i].name(), l.segments[i].size, "a record does not read, and the log was complete beyond it")
 		}
-		l.cut += int64(len(rest))
+		l.truncated += int64(len(rest))
 	}
 	for _, g := range slices.Backward(l.segments[i+1:]) {
 		if err := l.o.FS.Remove(g.name()); err != nil {
@@ -317,22 +317,22 @@ func (l *loader) cutOff(i int) error {
 
 // progress reports how much was read.
 type progress struct {
-	mu   sync.Mutex
-	done int64
-	told time.Time
+	mu         sync.Mutex
+	done       int64
+	lastReport time.Time
 }
 
 // progressEvery is how often progress is reported.
-const progressEvery = 200 * time.Millisecond
+const progressInterval = 200 * time.Millisecond
 
-func (p *progress) add(bytes int64, tell func(done int64)) {
-	if tell == nil {
+func (p *progress) add(bytes int64, report func(done int64)) {
+	if report == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.done += bytes; time.Since(p.told) >= progressEvery {
-		p.told = time.Now()
-		tell(p.done)
+	if p.done += bytes; time.Since(p.lastReport) >= progressInterval {
+		p.lastReport = time.Now()
+		report(p.done)
 	}
 }

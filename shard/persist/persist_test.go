@@ -43,7 +43,7 @@ type records struct {
 }
 
 func (n *node) options(fs disk.FS) persist.Options {
-	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Always, Segment: 20_000}
+	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Always, SegmentSize: 20_000}
 }
 
 // start starts the node with what is on its disk.
@@ -59,7 +59,7 @@ func (n *node) start() {
 		n.t.Fatalf("the log ends at %d, and was safe up to %d", end, n.safe)
 	}
 	n.records = slices.DeleteFunc(n.records, func(r records) bool { return r.end > o.Log.Last() })
-	o.Log.Read(func(r *changelog.Reader, data []byte, end uint64) {
+	o.Log.AddReader(func(r *changelog.Reader, data []byte, end uint64) {
 		n.records = append(n.records, records{end, slices.Clone(data)})
 		r.Commit(end)
 	})
@@ -67,8 +67,8 @@ func (n *node) start() {
 		n.check(found, o.Log.Last())
 	}
 	for _, p := range found.Prepared { // as if the others had not prepared
-		o.Log.Restore(p.Saga, p.Position)
-		o.Log.Conclude(p.Saga, false)
+		o.Log.RestorePrepared(p.Saga, p.Position)
+		o.Log.Decide(p.Saga, false)
 	}
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
@@ -76,7 +76,7 @@ func (n *node) start() {
 			if data.Epoch >= n.epoch { // it may have lost its power before it opened under the last one
 				n.t.Fatalf("shard %d has epoch %d, in %d", i, data.Epoch, n.epoch)
 			}
-			c.Engine.Adopt(data.KS, changelog.Kept, c.Now)
+			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
 		} else if n.safe > 0 {
 			n.t.Fatalf("shard %d is gone", i)
 		}
@@ -157,7 +157,7 @@ func (n *node) check(found *persist.Restored, last uint64) {
 	}
 	var got []string
 	for _, p := range found.Prepared {
-		got = append(got, fmt.Sprintf("%s/%d", p.About, len(p.Parts)))
+		got = append(got, fmt.Sprintf("%s/%d", p.Metadata, len(p.Parts)))
 	}
 	if !slices.Equal(got, prepared) {
 		n.t.Fatalf("prepared are %v, not %v", got, prepared)
@@ -168,7 +168,7 @@ func (n *node) check(found *persist.Restored, last uint64) {
 func (n *node) checkpoint() {
 	err := n.store.Checkpoint(n.t.Context(), n.Shards, func() uint64 {
 		for range 20 {
-			n.Work()
+			n.RandomOp()
 		}
 		return 0
 	})
@@ -186,14 +186,14 @@ func TestRestarts(t *testing.T) {
 		for range 5 {
 			for range 1 + n.rand.IntN(4) {
 				for range n.rand.IntN(400) {
-					n.Work()
+					n.RandomOp()
 				}
-				n.Log.Pass()
+				n.Log.Flush()
 				if n.rand.IntN(3) == 0 {
 					n.checkpoint()
 				}
 			}
-			n.Log.Pass()
+			n.Log.Flush()
 			safe, old := n.Log.Committed(), n.store
 			switch n.rand.IntN(3) {
 			case 0: // an orderly end
@@ -202,10 +202,10 @@ func TestRestarts(t *testing.T) {
 					t.Fatal(err)
 				}
 			case 1: // a loss of power
-				n.fs = n.fs.Crash(n.rand.Uint64())
+				n.fs = n.fs.AfterPowerLoss(n.rand.Uint64())
 				defer old.Close()
 			case 2: // kill -9
-				n.fs = n.fs.Copy()
+				n.fs = n.fs.AfterProcessExit()
 				defer old.Close()
 			}
 			n.safe = safe

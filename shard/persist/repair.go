@@ -16,26 +16,26 @@ const damagedSuffix = ".damaged"
 
 // repaired is the second number in the first frame of a checkpoint from which Repair has left something out. Changes in
 // the log that need the missing part are skipped.
-const repaired = 1
+const repairedFlag = 1
 
 // Damage is a damaged file.
 type Damage struct {
 	File string
 	// What tells what is lost, in words.
-	What string
+	Description string
 }
 
 // Repair makes a directory readable again. A log is cut where it is damaged, and a checkpoint loses the frames that do
 // not read. Damaged files stay there under another name. With look it changes nothing, and only tells what it would do.
 // No process may use the directory.
-func Repair(fs disk.FS, look bool) ([]Damage, error) {
-	r := &repair{fs: fs, look: look}
+func Repair(fs disk.FS, dryRun bool) ([]Damage, error) {
+	r := &repair{fs: fs, dryRun: dryRun}
 	names, err := fs.List()
 	if err != nil {
 		return nil, err
 	}
 	l := &loader{o: Options{FS: fs}}
-	if err := l.find(slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, unfinishedSuffix) })); err != nil {
+	if err := l.find(slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, tempSuffix) })); err != nil {
 		return nil, err
 	}
 	for n, position := range l.checkpoints { // the order has no effect
@@ -47,30 +47,30 @@ func Repair(fs disk.FS, look bool) ([]Damage, error) {
 	if err := r.log(l.segments); err != nil {
 		return r.found, err
 	}
-	if look {
+	if dryRun {
 		return r.found, nil
 	}
 	return r.found, fs.SyncDir()
 }
 
 type repair struct {
-	fs    disk.FS
-	look  bool
-	found []Damage
+	fs     disk.FS
+	dryRun bool
+	found  []Damage
 	// furthest is the highest position of a checkpoint. The log must go on from there.
-	furthest uint64
+	maxCheckpointPos uint64
 }
 
 // whole returns the frames of a file that read, and how many bytes are between them. numbers tells whether the frames'
 // ends are numbers that grow by one.
-func whole(b []byte, magic string, numbers bool) (all []frame, lost int) {
+func intactFrames(b []byte, magic string, sequential bool) (all []frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
 		at = len(magic)
 	}
 	last := uint64(0)
 	for at < len(b) {
-		f, size := frameAt(b[at:], last, numbers)
+		f, size := frameAt(b[at:], last, sequential)
 		if size == 0 {
 			at++
 			lost++
@@ -82,20 +82,20 @@ func whole(b []byte, magic string, numbers bool) (all []frame, lost int) {
 }
 
 // frameAt returns the frame at the beginning of b, and its size, 0: there is none.
-func frameAt(b []byte, last uint64, numbers bool) (f frame, size int) {
-	if len(b) < frameHead {
+func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
+	if len(b) < frameHeaderSize {
 		return f, 0
 	}
 	body := uint64(binary.LittleEndian.Uint32(b))
 	f.end, f.durable = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
-	if f.end < last || f.end > last+furthest || numbers && f.end == last || body > uint64(len(b)-frameHead) {
+	if f.end < last || f.end > last+maxPositionJump || sequential && f.end == last || body > uint64(len(b)-frameHeaderSize) {
 		return f, 0
 	}
-	size = frameHead + int(body)
+	size = frameHeaderSize + int(body)
 	if crc32.Checksum(b[8:size], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 		return f, 0
 	}
-	f.body = b[frameHead:size]
+	f.body = b[frameHeaderSize:size]
 	return f, size
 }
 
@@ -106,16 +106,16 @@ func (r *repair) checkpoint(n int, position uint64) error {
 	if err != nil {
 		return err
 	}
-	r.furthest = max(r.furthest, position)
-	all, lost := whole(b, checkpointMagic, true)
+	r.maxCheckpointPos = max(r.maxCheckpointPos, position)
+	all, lost := intactFrames(b, checkpointMagic, true)
 	if lost == 0 && len(all) > 2 && all[len(all)-1].end == uint64(len(all)) && len(all[len(all)-2].body) == 0 {
 		return nil
 	}
-	var a about
+	var a checkpointMeta
 	known := false
 	var data [][]byte
 	for _, f := range all {
-		var other about
+		var other checkpointMeta
 		switch {
 		case len(f.body) == 0:
 		case (f.end == 1 || len(f.body) == len(a.encode())) && other.decode(f.body) && other.Shard == n:
@@ -129,21 +129,21 @@ func (r *repair) checkpoint(n int, position uint64) error {
 		what = fmt.Sprintf("all keys of shard %d are lost", n)
 	}
 	r.found = append(r.found, Damage{name, what})
-	if r.look {
+	if r.dryRun {
 		return nil
 	}
 	if !known {
 		return r.fs.Rename(name, name+damagedSuffix)
 	}
 	a.Position = position
-	if a.Needed == 0 { // only the last frame has it
-		a.Needed = position
+	if a.LogNeededFrom == 0 { // only the last frame has it
+		a.LogNeededFrom = position
 	}
 	return r.replace(name, func(w *checkpointFile) error {
 		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
 			return err
 		}
-		w.flag = repaired
+		w.flag = repairedFlag
 		for _, body := range slices.Concat([][]byte{a.encode()}, data, [][]byte{nil, a.encode()}) {
 			if err := w.write(body); err != nil {
 				return err
@@ -155,7 +155,7 @@ func (r *repair) checkpoint(n int, position uint64) error {
 
 // replace writes another file in the place of a damaged one.
 func (r *repair) replace(name string, write func(w *checkpointFile) error) error {
-	f, err := r.fs.Create(name + unfinishedSuffix)
+	f, err := r.fs.Create(name + tempSuffix)
 	if err != nil {
 		return err
 	}
@@ -167,14 +167,14 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 		err = r.fs.Rename(name, name+damagedSuffix)
 	}
 	if err == nil {
-		err = r.fs.Rename(name+unfinishedSuffix, name)
+		err = r.fs.Rename(name+tempSuffix, name)
 	}
 	return err
 }
 
 // log cuts the log where it is damaged.
 func (r *repair) log(segments []segment) error {
-	end, cut := uint64(0), false
+	end, truncated := uint64(0), false
 	if len(segments) > 0 {
 		end = segments[0].start
 	}
@@ -183,23 +183,23 @@ func (r *repair) log(segments []segment) error {
 		if err != nil {
 			return err
 		}
-		if cut || g.start != end {
-			cut = true
+		if truncated || g.start != end {
+			truncated = true
 			r.found = append(r.found, Damage{g.name(), fmt.Sprintf("changes of %d bytes, which come after a damaged or missing part of the log, are lost", len(b))})
-			if !r.look {
+			if !r.dryRun {
 				if err := r.fs.Rename(g.name(), g.name()+damagedSuffix); err != nil {
 					return err
 				}
 			}
 			continue
 		}
-		good, last := goodPart(b, end)
-		if end = last; good == len(b) || i == len(segments)-1 && torn(b[good:], end) {
+		good, last := intactPrefix(b, end)
+		if end = last; good == len(b) || i == len(segments)-1 && isTornWrite(b[good:], end) {
 			continue
 		}
-		cut = true
+		truncated = true
 		r.found = append(r.found, Damage{g.name(), fmt.Sprintf("changes of %d bytes are lost, from byte %d on", len(b)-good, good)})
-		if err := r.cut(g, b[:good], end); err != nil {
+		if err := r.truncate(g, b[:good], end); err != nil {
 			return err
 		}
 	}
@@ -207,7 +207,7 @@ func (r *repair) log(segments []segment) error {
 }
 
 // goodPart returns how many bytes of a segment read, and the position at their end.
-func goodPart(b []byte, end uint64) (good int, last uint64) {
+func intactPrefix(b []byte, end uint64) (good int, last uint64) {
 	if !bytes.HasPrefix(b, []byte(logMagic)) {
 		return 0, end
 	}
@@ -221,15 +221,15 @@ func goodPart(b []byte, end uint64) (good int, last uint64) {
 }
 
 // cut replaces a segment by its good part. If there are checkpoints of later positions the log goes on there.
-func (r *repair) cut(g segment, good []byte, end uint64) error {
-	if r.look {
+func (r *repair) truncate(g segment, good []byte, end uint64) error {
+	if r.dryRun {
 		return nil
 	}
 	return r.replace(g.name(), func(w *checkpointFile) error {
 		if len(good) == 0 {
 			good = []byte(logMagic)
 		}
-		_, err := w.Write(appendFrame(slices.Clone(good), max(end, r.furthest), 0))
+		_, err := w.Write(appendFrame(slices.Clone(good), max(end, r.maxCheckpointPos), 0))
 		return err
 	})
 }

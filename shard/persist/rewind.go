@@ -47,7 +47,7 @@ func (l *loader) truncateSegment(g segment, position, end uint64) error {
 	for next := (frame{}); err == nil && next.end <= position; next, err = f.next() {
 		g.size = f.offset
 	}
-	if err != nil && !errors.Is(err, errEnd) {
+	if err != nil && !errors.Is(err, errNoFrame) {
 		return err
 	}
 	if err := l.o.FS.Truncate(g.name(), g.size); err != nil {

@@ -16,12 +16,12 @@ import (
 // It returns ErrCorrupt if one does not read any more.
 func (s *Store) rewriteSegments() error {
 	y := &s.syncer
-	y.busy.Lock()
-	defer y.busy.Unlock()
+	y.syncMu.Lock()
+	defer y.syncMu.Unlock()
 	s.mu.Lock()
 	segments := slices.Clone(s.segments)
 	y.mu.Lock()
-	retired, sound := y.retired, y.sound
+	retired, lastDurable := y.retired, y.durableAtFailure
 	y.retired = nil
 	y.mu.Unlock()
 	s.mu.Unlock()
@@ -29,7 +29,7 @@ func (s *Store) rewriteSegments() error {
 		_ = f.Close() // what it has is written anew
 	}
 	for i, g := range segments[:len(segments)-1] {
-		if segments[i+1].start <= sound {
+		if segments[i+1].start <= lastDurable {
 			continue
 		}
 		if err := rewriteSegment(s.o.FS, g); err != nil {
@@ -45,10 +45,10 @@ func rewriteSegment(fs disk.FS, g segment) error {
 		return errors.Join(ErrCorrupt, err)
 	}
 	b = b[:min(int64(len(b)), g.size)]
-	if _, lost := whole(b, logMagic, false); lost > 0 || int64(len(b)) < g.size {
+	if _, lost := intactFrames(b, logMagic, false); lost > 0 || int64(len(b)) < g.size {
 		return corrupt(g.name(), 0, "a part of it was not written")
 	}
-	name := g.name() + unfinishedSuffix
+	name := g.name() + tempSuffix
 	f, err := fs.Create(name)
 	if err != nil {
 		return err
@@ -65,11 +65,11 @@ func rewriteSegment(fs disk.FS, g segment) error {
 
 // whileTrusted returns a context that ends when a sync fails, so that a checkpoint does not wait for sagas which cannot end then.
 // One at a time may be in use.
-func (y *syncer) whileTrusted(ctx context.Context) (context.Context, context.CancelFunc) {
+func (y *syncer) untilSyncFails(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if y.abort = cancel; y.trust == lost {
+	if y.abort = cancel; y.state == stateFailed {
 		cancel()
 	}
 	return ctx, cancel

@@ -19,7 +19,7 @@ type Spool struct {
 	mu              sync.Mutex
 	first, last     int         // numbers of the files
 	files           []disk.File // that may not be durable; the last one is being written
-	named           bool        // their names are durable
+	dirSynced       bool        // their names are durable
 	frames, durable uint64      // of the last file
 	size            int64       // of that
 	buf             []byte
@@ -34,16 +34,16 @@ var errSpoolClosed = errors.New("the files are closed")
 // crash has left unfinished; other damage is ErrCorrupt.
 func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
 	names, err := fs.List()
-	s, goesOn := &Spool{fs: fs}, true
+	s, continues := &Spool{fs: fs}, true
 	for _, name := range names {
 		n := 0
 		if _, other := fmt.Sscanf(name, spoolName, &n); other != nil || err != nil {
 			continue
 		}
-		if goesOn = goesOn && (s.first == 0 || n == s.last+1); goesOn {
+		if continues = continues && (s.first == 0 || n == s.last+1); continues {
 			s.first, s.last = cmp.Or(s.first, n), n
-			if goesOn, err = s.read(name, each); err == nil {
-				err = syncLeft(fs, name)
+			if continues, err = s.read(name, each); err == nil {
+				err = syncExisting(fs, name)
 			}
 		} else {
 			err = fs.Remove(name)
@@ -54,7 +54,7 @@ func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
 	}
 	if s.size == 0 {
 		s.first = max(s.first, 1)
-		return s, s.begin(max(s.last, 1))
+		return s, s.startFile(max(s.last, 1))
 	}
 	name := fmt.Sprintf(spoolName, s.last)
 	if err := fs.Truncate(name, s.size); err != nil {
@@ -66,14 +66,14 @@ func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
 }
 
 // read reads a file, and tells whether another one follows it.
-func (s *Spool) read(name string, each func([]byte) error) (goesOn bool, err error) {
+func (s *Spool) read(name string, each func([]byte) error) (continues bool, err error) {
 	file, err := s.fs.Open(name)
 	if err != nil {
 		return false, err
 	}
 	defer file.Close()
-	f, err := open(name, spoolMagic, file)
-	for f.keep, s.frames, s.size = true, 0, f.offset; err == nil; {
+	f, err := newFrameReader(name, spoolMagic, file)
+	for f.retain, s.frames, s.size = true, 0, f.offset; err == nil; {
 		var next frame
 		if next, err = f.next(); err == nil && len(next.body) == 0 {
 			return true, nil
@@ -81,23 +81,23 @@ func (s *Spool) read(name string, each func([]byte) error) (goesOn bool, err err
 			s.frames, s.size, err = next.end, f.offset, each(next.body)
 		}
 	}
-	if !errors.Is(err, errEnd) {
+	if !errors.Is(err, errNoFrame) {
 		return false, err
 	}
 	rest, err := io.ReadAll(io.LimitReader(f.in, segmentBytes))
-	if err == nil && !torn(rest, s.frames) {
+	if err == nil && !isTornWrite(rest, s.frames) {
 		err = corrupt(name, s.size, "a part does not read, and the file was complete beyond it")
 	}
 	return false, err
 }
 
 // begin begins a file. The caller holds the mutex, if others know s.
-func (s *Spool) begin(number int) error {
+func (s *Spool) startFile(number int) error {
 	f, err := s.fs.Create(fmt.Sprintf(spoolName, number))
 	if err != nil {
 		return err
 	}
-	s.files, s.last, s.named, s.frames, s.durable, s.size = append(s.files, f), number, false, 0, 0, int64(magicBytes)
+	s.files, s.last, s.dirSynced, s.frames, s.durable, s.size = append(s.files, f), number, false, 0, 0, int64(magicBytes)
 	_, err = f.Write([]byte(spoolMagic))
 	return err
 }
@@ -116,7 +116,7 @@ func (s *Spool) write(parts ...[]byte) error {
 	s.frames++
 	s.buf = appendFrame(s.buf[:0], s.frames, s.durable, parts...)
 	_, s.err = s.files[len(s.files)-1].Write(s.buf)
-	if s.size += int64(len(s.buf)); cap(s.buf) > keptBuffer {
+	if s.size += int64(len(s.buf)); cap(s.buf) > maxReusedBufferBytes {
 		s.buf = nil
 	}
 	return s.err
@@ -130,11 +130,11 @@ func (s *Spool) Bytes() int64 {
 }
 
 // Cut begins another file, and returns its number.
-func (s *Spool) Cut() (file int, err error) {
+func (s *Spool) Rotate() (file int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.write() == nil {
-		s.err = s.begin(s.last + 1)
+		s.err = s.startFile(s.last + 1)
 	}
 	return s.last, s.err
 }
@@ -154,7 +154,7 @@ func (s *Spool) Sync() error {
 	defer s.syncing.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files, named, last, frames, err := s.files, s.named, s.last, s.frames, s.err
+	files, named, last, frames, err := s.files, s.dirSynced, s.last, s.frames, s.err
 	if err != nil || named && frames == s.durable {
 		return err
 	}
@@ -170,7 +170,7 @@ func (s *Spool) Sync() error {
 	}
 	s.mu.Lock()
 	if s.files, s.err = s.files[len(files)-1:], cmp.Or(s.err, err); s.last == last {
-		s.named, s.durable = true, frames
+		s.dirSynced, s.durable = true, frames
 	}
 	return s.err
 }

@@ -32,12 +32,12 @@ func TestSpool(t *testing.T) {
 				last++
 				switch err = s.Append([]byte(strconv.Itoa(last))); r.IntN(8) {
 				case 0:
-					file, err = s.Cut()
+					file, err = s.Rotate()
 				case 1:
 					durable, err = last, s.RemoveBefore(file)
 				}
 			}
-			if fs = fs.Crash(r.Uint64()); err != nil {
+			if fs = fs.AfterPowerLoss(r.Uint64()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -57,11 +57,11 @@ func TestSpoolAfterKill(t *testing.T) {
 	}
 	killed := open(fs)
 	err := killed.Append([]byte("one"))
-	_, cut := killed.Cut()
+	_, cut := killed.Rotate()
 	if err = errors.Join(err, cut, killed.Append([]byte("two")), open(fs).Sync()); err != nil {
 		t.Fatal(err)
 	}
-	if open(fs.Crash(1)); pieces != 2 {
+	if open(fs.AfterPowerLoss(1)); pieces != 2 {
 		t.Errorf("%d pieces of 2 are left", pieces)
 	}
 }

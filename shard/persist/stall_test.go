@@ -21,15 +21,15 @@ func TestStalledDisk(t *testing.T) {
 			return nil
 		})
 		for n.Log.Committed() == n.Log.Last() {
-			n.Work()
+			n.RandomOp()
 		}
-		go n.Log.Pass()
+		go n.Log.Flush()
 		<-stalled
 		go func() {
 			defer close(worked)
 			for from := n.Log.Last(); n.Log.Last() < from+3<<19; { // more than a chunk of the log
-				if n.Work(); op == "sync" {
-					n.Log.Pass()
+				if n.RandomOp(); op == "sync" {
+					n.Log.Flush()
 				}
 			}
 		}()
@@ -42,7 +42,7 @@ func TestStalledDisk(t *testing.T) {
 			}
 		})
 		close(goOn)
-		n.Log.Pass()
+		n.Log.Flush()
 		await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() })
 		if err := n.store.Close(); err != nil {
 			t.Error(err)

@@ -36,7 +36,7 @@ const (
 	reserveBytes = 16 << 20
 	reserveBelow = 8 << 20
 	// keptBuffer is how much memory for frames is kept.
-	keptBuffer = 2 << 20
+	maxReusedBufferBytes = 2 << 20
 )
 
 // Options of a Store.
@@ -55,27 +55,27 @@ type Options struct {
 	// meanwhile, before they are executed. It must not block.
 	Full func(full bool)
 	// Outlast, if not nil, returns once Rewind will never be called with a position from before the call.
-	Outlast func(context.Context) error
+	AwaitRecoveryPoint func(context.Context) error
 	// Former, if not nil, returns the data with which the node has taken a shard over that had this epoch before; nil: it is lost.
 	// Open calls it if the process has ended before Secure.
-	Former func(shard int, epoch uint64) *keyspace.Keyspace
+	PromotedData func(shard int, epoch uint64) *keyspace.Keyspace
 	// Parted makes Open return State.Parted.
-	Parted bool
+	KeepHandedOff bool
 	// Segment is the size at which the log begins another segment, in bytes; 0: segmentBytes.
-	Segment int64
+	SegmentSize int64
 	// Driver is nil but in the simulator.
 	Driver Driver
 }
 
 // Store writes the log of a node's shards, and checkpoints of these.
 type Store struct {
-	o      Options
-	log    *changelog.Log
-	reader *changelog.Reader
-	policy atomic.Int32
-	full   atomic.Bool // there is no room on the disk
-	syncer syncer
-	rounds rounds
+	o           Options
+	log         *changelog.Log
+	reader      *changelog.Reader
+	policy      atomic.Int32
+	full        atomic.Bool // there is no room on the disk
+	syncer      syncer
+	checkpoints checkpointState
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
@@ -83,7 +83,7 @@ type Store struct {
 	reserved int64  // up to which size of the last segment there is room
 	end      uint64 // position up to which the log was written
 	buf      []byte
-	failed   failed
+	failed   writeFailure
 }
 
 // segment is a file of the log.
@@ -100,30 +100,30 @@ func (s *Store) Full() bool { return s.full.Load() }
 // SetPolicy changes when the log is made durable.
 func (s *Store) SetPolicy(p Policy) {
 	s.policy.Store(int32(p))
-	s.syncer.stir()
+	s.syncer.wake()
 }
 
 // start makes a store that goes on at a position, and starts to write.
 func start(o Options, segments []segment, end uint64) (*Store, error) {
-	o.Segment = cmp.Or(o.Segment, segmentBytes)
+	o.SegmentSize = cmp.Or(o.SegmentSize, segmentBytes)
 	s := &Store{o: o, log: o.Log, segments: segments, end: end}
 	s.policy.Store(int32(o.Policy))
-	if err := s.begin(); err != nil {
+	if err := s.startSegment(); err != nil {
 		return nil, err
 	}
 	if err := o.FS.SyncDir(); err != nil {
 		return nil, err
 	}
-	s.log.Begin(end)
+	s.log.StartAt(end)
 	s.syncer.start(s, end)
-	s.reader = s.log.Read(s.take)
+	s.reader = s.log.AddReader(s.consume)
 	return s, nil
 }
 
 // Renew goes on in another directory, which is empty, and closes the files of the last one. The node must not have had
 // a shard yet. It returns the directory's number, see Restored.ID.
-func (s *Store) Renew(fs disk.FS) (id uint64, err error) {
-	if id, err = identify(fs, nil); err != nil {
+func (s *Store) SwitchDirectory(fs disk.FS) (id uint64, err error) {
+	if id, err = loadOrCreateID(fs, nil); err != nil {
 		return 0, err
 	}
 	if err := s.Sync(); err != nil {
@@ -132,14 +132,14 @@ func (s *Store) Renew(fs disk.FS) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.o.FS, s.segments = fs, nil
-	if err := s.begin(); err != nil {
+	if err := s.startSegment(); err != nil {
 		return 0, err
 	}
 	return id, fs.SyncDir()
 }
 
 // begin begins the next segment. The caller holds the mutex, if others know the store.
-func (s *Store) begin() error {
+func (s *Store) startSegment() error {
 	next := segment{start: s.end}
 	f, err := s.o.FS.Create(next.name())
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Store) begin() error {
 func (s *Store) reserve() {
 	last := &s.segments[len(s.segments)-1]
 	enough := s.reserved-last.size >= reserveBelow
-	if s.failed.err != nil || s.syncer.distrusts() || enough && !s.full.Load() {
+	if s.failed.err != nil || s.syncer.syncFailed() || enough && !s.full.Load() {
 		return
 	}
 	var err error
@@ -190,27 +190,27 @@ func (s *Store) setFull(full bool) {
 }
 
 // take writes records to the log. It is the changelog's reader, so event loops call it.
-func (s *Store) take(r *changelog.Reader, records []byte, end uint64) {
+func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed.err != nil {
-		s.failed.keep(records, end)
+		s.failed.buffer(records, end)
 		return
 	}
 	if err := s.write(records, end); err != nil {
-		s.failed.begin(s, err)
-		s.failed.keep(records, end)
+		s.failed.startRetrying(s, err)
+		s.failed.buffer(records, end)
 		return
 	}
-	s.written(r)
+	s.commitWritten(r)
 }
 
 // written says that the log is safe as far as it was written, if that is enough.
-func (s *Store) written(r *changelog.Reader) {
+func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
 	case Policy(s.policy.Load()) == Always:
-		s.syncer.stir()
-	case !s.syncer.distrusts():
+		s.syncer.wake()
+	case !s.syncer.syncFailed():
 		r.Commit(s.end)
 	}
 }
@@ -218,8 +218,8 @@ func (s *Store) written(r *changelog.Reader) {
 // write writes records as one frame. The caller holds the mutex.
 func (s *Store) write(records []byte, end uint64) error {
 	last := &s.segments[len(s.segments)-1]
-	if last.size >= s.o.Segment {
-		if err := s.begin(); err != nil {
+	if last.size >= s.o.SegmentSize {
+		if err := s.startSegment(); err != nil {
 			return err
 		}
 		last = &s.segments[len(s.segments)-1]
@@ -231,18 +231,18 @@ func (s *Store) write(records []byte, end uint64) error {
 	}
 	last.size += int64(len(s.buf))
 	s.end = end
-	if cap(s.buf) > keptBuffer {
+	if cap(s.buf) > maxReusedBufferBytes {
 		s.buf = nil
 	}
 	if s.reserved-last.size < reserveBelow {
-		s.syncer.stir()
+		s.syncer.wake()
 	}
 	return nil
 }
 
 // Close writes what the log still has, makes it durable and ends the store. Nothing may change any more.
 func (s *Store) Close() error {
-	s.log.Pass()
+	s.log.Flush()
 	s.syncer.stop(s)
 	s.reader.Close()
 	s.mu.Lock()
@@ -250,7 +250,7 @@ func (s *Store) Close() error {
 	if s.failed.err != nil {
 		return s.failed.err
 	}
-	if err := s.mark(); err != nil {
+	if err := s.writeCloseMarker(); err != nil {
 		return err
 	}
 	last := s.segments[len(s.segments)-1]
@@ -259,7 +259,7 @@ func (s *Store) Close() error {
 
 // mark writes a frame without records, which says that the log is durable to its end, and closes the file. So damage
 // of the last records does not look like an unfinished write.
-func (s *Store) mark() error {
+func (s *Store) writeCloseMarker() error {
 	if s.syncer.durable.Load() != s.end {
 		return s.file.Close()
 	}
@@ -281,15 +281,15 @@ func (s *Store) Bytes() (size int64) {
 }
 
 // cut begins another segment, unless the last one has no records, and returns its position.
-func (s *Store) cut() (uint64, error) {
+func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed.err != nil {
 		return 0, s.failed.err
 	}
 	var err error
-	if s.segments[len(s.segments)-1].start != s.end || s.syncer.distrusts() {
-		err = s.begin()
+	if s.segments[len(s.segments)-1].start != s.end || s.syncer.syncFailed() {
+		err = s.startSegment()
 	}
 	return s.end, err
 }

@@ -11,74 +11,74 @@ import (
 )
 
 // syncEvery is how often EverySecond makes the log durable.
-const syncEvery = time.Second
+const syncInterval = time.Second
 
 // syncer makes the log durable, on a goroutine of its own.
 type syncer struct {
-	durable atomic.Uint64 // position
-	took    atomic.Int64  // nanoseconds of the last sync, 0: it had nothing to do
-	wake    chan struct{} // has an element if there is something to do now
-	end     chan struct{} // closed when the syncer must end
-	done    chan struct{} // closed when it has ended
-	driver  Driver        // nil: it has its goroutine
+	durable      atomic.Uint64 // position
+	lastDuration atomic.Int64  // nanoseconds of the last sync, 0: it had nothing to do
+	wakeCh       chan struct{} // has an element if there is something to do now
+	quit         chan struct{} // closed when the syncer must end
+	done         chan struct{} // closed when it has ended
+	driver       Driver        // nil: it has its goroutine
 
-	mu      sync.Mutex
-	retired []disk.File // earlier segments that are not durable yet
-	trust   trust
-	sound   uint64      // up to where the log was durable when it was trusted last
-	abort   func()      // ends the checkpoint that is being made, may be nil
-	busy    sync.Locker // held during a sync
+	mu               sync.Mutex
+	retired          []disk.File // earlier segments that are not durable yet
+	state            syncState
+	durableAtFailure uint64      // up to where the log was durable when it was trusted last
+	abort            func()      // ends the checkpoint that is being made, may be nil
+	syncMu           sync.Locker // held during a sync
 }
 
 // trust tells whether what was written is on the disk. After a sync has failed the system may have dropped what it had
 // not written, and later syncs succeed without that. The next round of checkpoints makes it good, see rewrite.
-type trust uint8
+type syncState uint8
 
 const (
-	trusted   trust = iota
-	lost            // a sync has failed
-	regaining       // checkpoints are being made since
+	stateHealthy    syncState = iota
+	stateFailed               // a sync has failed
+	stateRecovering           // checkpoints are being made since
 )
 
 // ErrLost means that a sync has failed, so what was written to the log before may not be on the disk.
-var ErrLost = errors.New("the disk has failed to keep what was written: new checkpoints of all shards are needed")
+var ErrSyncFailed = errors.New("the disk has failed to keep what was written: new checkpoints of all shards are needed")
 
 // distrusts tells whether the log may have lost something.
-func (y *syncer) distrusts() bool {
+func (y *syncer) syncFailed() bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	return y.trust != trusted
+	return y.state != stateHealthy
 }
 
-func (y *syncer) set(t trust) {
+func (y *syncer) setState(t syncState) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if y.trust == trusted {
-		y.sound = y.durable.Load()
+	if y.state == stateHealthy {
+		y.durableAtFailure = y.durable.Load()
 	}
-	if y.trust = t; t == lost && y.abort != nil {
+	if y.state = t; t == stateFailed && y.abort != nil {
 		y.abort()
 	}
 }
 
 func (y *syncer) start(s *Store, durable uint64) {
 	y.durable.Store(durable)
-	if y.driver, y.busy = s.o.Driver, s.o.Driver; y.driver != nil {
+	if y.driver, y.syncMu = s.o.Driver, s.o.Driver; y.driver != nil {
 		return
 	}
-	y.busy = &sync.Mutex{}
-	y.wake, y.end, y.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	y.syncMu = &sync.Mutex{}
+	y.wakeCh, y.quit, y.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	go y.run(s)
 }
 
 // stir makes the syncer look for work now.
-func (y *syncer) stir() {
+func (y *syncer) wake() {
 	if y.driver != nil {
-		y.driver.Stir()
+		y.driver.Wake()
 		return
 	}
 	select {
-	case y.wake <- struct{}{}:
+	case y.wakeCh <- struct{}{}:
 	default:
 	}
 }
@@ -89,7 +89,7 @@ func (y *syncer) stop(s *Store) {
 		s.maintain(true)
 		return
 	}
-	close(y.end)
+	close(y.quit)
 	<-y.done
 }
 
@@ -102,16 +102,16 @@ func (y *syncer) retire(f disk.File) {
 
 func (y *syncer) run(s *Store) {
 	defer close(y.done)
-	ticker := time.NewTicker(syncEvery)
+	ticker := time.NewTicker(syncInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-y.end:
+		case <-y.quit:
 			s.maintain(true)
 			return
 		case <-ticker.C:
 			s.Maintain(true)
-		case <-y.wake:
+		case <-y.wakeCh:
 			s.Maintain(false)
 		}
 	}
@@ -130,16 +130,16 @@ func (s *Store) maintain(due bool) {
 }
 
 // take returns the retired segments, which give brings back if they are not durable after all.
-func (y *syncer) take() (retired []disk.File, now trust) {
+func (y *syncer) takeRetired() (retired []disk.File, state syncState) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if y.trust != lost {
+	if y.state != stateFailed {
 		retired, y.retired = y.retired, nil
 	}
-	return retired, y.trust
+	return retired, y.state
 }
 
-func (y *syncer) give(retired []disk.File) {
+func (y *syncer) restoreRetired(retired []disk.File) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.retired = append(retired, y.retired...)
@@ -148,31 +148,31 @@ func (y *syncer) give(retired []disk.File) {
 // Sync makes durable what was written so far.
 func (s *Store) Sync() error {
 	y := &s.syncer
-	y.busy.Lock()
-	defer y.busy.Unlock()
+	y.syncMu.Lock()
+	defer y.syncMu.Unlock()
 	s.mu.Lock()
 	file, end, err := s.file, s.end, s.failed.err
 	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	retired, now := y.take()
-	if now == lost {
-		return ErrLost
+	retired, state := y.takeRetired()
+	if state == stateFailed {
+		return ErrSyncFailed
 	}
 	if end == y.durable.Load() && len(retired) == 0 {
-		y.took.Store(0)
+		y.lastDuration.Store(0)
 		return nil
 	}
-	defer func(began time.Time) { y.took.Store(int64(time.Since(began))) }(time.Now())
+	defer func(began time.Time) { y.lastDuration.Store(int64(time.Since(began))) }(time.Now())
 	if err := s.syncFiles(retired, file); err != nil {
-		y.give(retired)
+		y.restoreRetired(retired)
 		return err
 	}
 	for _, f := range retired {
 		_ = f.Close()
 	}
-	if y.durable.Store(end); now == trusted {
+	if y.durable.Store(end); state == stateHealthy {
 		s.reader.Commit(end)
 	}
 	return nil
@@ -182,9 +182,9 @@ func (s *Store) Sync() error {
 func (s *Store) syncFiles(retired []disk.File, file disk.File) error {
 	for _, f := range append(slices.Clone(retired), file) {
 		if err := f.Sync(); err != nil {
-			s.syncer.set(lost)
+			s.syncer.setState(stateFailed)
 			s.setFull(true)
-			return errors.Join(ErrLost, err)
+			return errors.Join(ErrSyncFailed, err)
 		}
 	}
 	if len(retired) > 0 { // there is a new file
@@ -194,15 +194,15 @@ func (s *Store) syncFiles(retired []disk.File, file disk.File) error {
 }
 
 // regain ends the attempt to make a failed sync good. If all shards are on the disk what was written counts as safe again.
-func (s *Store) regain(all bool) {
+func (s *Store) finishRecovery(all bool) {
 	if !all {
-		s.syncer.set(lost)
+		s.syncer.setState(stateFailed)
 		return
 	}
-	s.syncer.set(trusted)
+	s.syncer.setState(stateHealthy)
 	s.o.Logger.Warn("all shards are on the disk again")
 	s.reader.Commit(s.syncer.durable.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.written(s.reader)
+	s.commitWritten(s.reader)
 }

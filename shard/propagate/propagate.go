@@ -26,7 +26,7 @@ type call struct {
 
 // rule adds the commands for a call that has changed something.
 type rule struct {
-	tell func(c *call)
+	emit func(c *call)
 	// detailed tells that it needs to know which keys and parts have changed.
 	detailed bool
 	// always tells that it is called even if nothing has changed.
@@ -56,14 +56,14 @@ func ruleOf(info *command.Info) rule {
 		return r
 	}
 	if info.Flags&command.Internal != 0 {
-		return rule{tell: changedKeys, detailed: true}
+		return rule{emit: changedKeys, detailed: true}
 	}
-	return rule{tell: verbatim}
+	return rule{emit: verbatim}
 }
 
 // run runs the command. If that panics its changes stay untold, which breaks the feed.
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
-	c.Check()
+	c.CheckPropagated()
 	c.Detailed = r.detailed
 	from, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
@@ -76,13 +76,13 @@ func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 		changedKeys(c)
 	default:
 		c.reply = ctx.Out.Buf[from:]
-		r.tell(c)
+		r.emit(c)
 	}
-	c.Told()
+	c.MarkPropagated()
 }
 
 // on adds a command on the call's key, with the arguments that follow the key.
-func (c *call) on(name string, args ...[]byte) {
+func (c *call) emit(name string, args ...[]byte) {
 	c.Add(feed.Plain, c.key.DB, name, append([][]byte{c.key.Name}, args...)...)
 }
 
@@ -94,7 +94,7 @@ func verbatim(c *call) { c.Add(feed.Plain, c.key.DB, c.name, c.args[1:]...) }
 // changedKeys sends each changed key whole.
 func changedKeys(c *call) {
 	if c.Databases {
-		c.Break(feed.ErrUntold)
+		c.Break(feed.ErrUnpropagated)
 	}
 	for _, c.key = range c.Keys {
 		wholeKey(c)
@@ -107,24 +107,24 @@ func wholeKey(c *call) { restore(c, []byte("REPLACE")) }
 func restore(c *call, options ...[]byte) {
 	r := c.record()
 	if r == 0 {
-		c.on("DEL")
+		c.emit("DEL")
 		return
 	}
-	e := rdb.Encoder{Plain: true}
+	e := rdb.Encoder{NoCompression: true}
 	value, rest := e.Value(nil, c.ks, r)
 	for more := rest != nil; more; {
 		value, more = e.More(value, rest, math.MaxInt32)
 	}
 	args := append([][]byte{integer(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
-	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, is("ABSTTL")) {
+	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("ABSTTL")) {
 		args = append(args, []byte("ABSTTL"))
 	}
-	c.on("RESTORE", args...)
+	c.emit("RESTORE", args...)
 }
 
 func integer(n int64) []byte { return num.AppendInt(nil, n) }
 
 // is returns a test for a word, which is given in upper case.
-func is(word string) func([]byte) bool {
-	return func(arg []byte) bool { return engine.IsWord(arg, word) }
+func isKeyword(keyword string) func([]byte) bool {
+	return func(arg []byte) bool { return engine.IsKeyword(arg, keyword) }
 }

@@ -14,50 +14,50 @@ import (
 
 // rules are by the full names of commands and steps.
 var rules = map[string]rule{
-	"set":          {tell: setString},
-	"setex":        {tell: setWithExpiry(3)},
-	"psetex":       {tell: setWithExpiry(3)},
-	"getset":       {tell: as("SET", 2, feed.Plain)},
-	"getdel":       {tell: as("DEL", 1, feed.Plain)},
-	"getex":        {tell: expiry},
-	"expire":       {tell: expiry},
-	"pexpire":      {tell: expiry},
-	"expireat":     {tell: expiry},
-	"pexpireat":    {tell: expiry},
-	"incrbyfloat":  {tell: func(c *call) { c.on("SET", bulks(c.reply)[0], []byte("KEEPTTL")) }},
-	"hincrbyfloat": {tell: func(c *call) { c.on("HSET", c.args[2], bulks(c.reply)[0]) }},
-	"spop":         {tell: func(c *call) { c.on("SREM", bulks(c.reply)...) }},
-	"xadd":         {tell: func(c *call) { c.on("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
-	"xtrim":        {tell: func(c *call) { c.on("XTRIM", streamOf(c).ExactTrimArgs()...) }},
-	"xclaim":       {tell: delivered, detailed: true},
-	"xautoclaim":   {tell: delivered, detailed: true},
-	"~xreadgroup":  {tell: delivered, detailed: true},
-	"~xserve":      {tell: delivered, detailed: true},
+	"set":          {emit: setString},
+	"setex":        {emit: setWithExpiry(3)},
+	"psetex":       {emit: setWithExpiry(3)},
+	"getset":       {emit: renamedTo("SET", 2, feed.Plain)},
+	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
+	"getex":        {emit: expiry},
+	"expire":       {emit: expiry},
+	"pexpire":      {emit: expiry},
+	"expireat":     {emit: expiry},
+	"pexpireat":    {emit: expiry},
+	"incrbyfloat":  {emit: func(c *call) { c.emit("SET", bulks(c.reply)[0], []byte("KEEPTTL")) }},
+	"hincrbyfloat": {emit: func(c *call) { c.emit("HSET", c.args[2], bulks(c.reply)[0]) }},
+	"spop":         {emit: func(c *call) { c.emit("SREM", bulks(c.reply)...) }},
+	"xadd":         {emit: func(c *call) { c.emit("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
+	"xtrim":        {emit: func(c *call) { c.emit("XTRIM", streamOf(c).ExactTrimArgs()...) }},
+	"xclaim":       {emit: delivered, detailed: true},
+	"xautoclaim":   {emit: delivered, detailed: true},
+	"~xreadgroup":  {emit: delivered, detailed: true},
+	"~xserve":      {emit: delivered, detailed: true},
 
-	"~set":       {tell: as("MSET", 2, feed.Joins)},
-	"~settext":   {tell: as("SET", 2, feed.Plain)},
-	"~del":       {tell: as("DEL", 1, feed.Joins)},
-	"~rename":    {tell: as("RENAME", 2, feed.Plain)},
-	"~move":      {tell: as("MOVE", 2, feed.Plain)},
-	"~pfcount":   {tell: as("PFCOUNT", 1, feed.Plain)},
-	"~flushdb":   {tell: as("FLUSHDB", 0, feed.Whole), always: true},
-	"~flushall":  {tell: as("FLUSHALL", 0, feed.Whole), always: true},
-	"~swapdb":    {tell: as("SWAPDB", 2, feed.Whole), always: true},
-	"~lpopfirst": {tell: pop("RIGHT", "RPOP", "LPOP")},
-	"~zpop":      {tell: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
-	"~zmpop":     {tell: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
-	"~lrotate":   {tell: func(c *call) { c.on("LMOVE", c.args[1:4]...) }},
+	"~set":       {emit: renamedTo("MSET", 2, feed.Mergeable)},
+	"~settext":   {emit: renamedTo("SET", 2, feed.Plain)},
+	"~del":       {emit: renamedTo("DEL", 1, feed.Mergeable)},
+	"~rename":    {emit: renamedTo("RENAME", 2, feed.Plain)},
+	"~move":      {emit: renamedTo("MOVE", 2, feed.Plain)},
+	"~pfcount":   {emit: renamedTo("PFCOUNT", 1, feed.Plain)},
+	"~flushdb":   {emit: renamedTo("FLUSHDB", 0, feed.AllShards), always: true},
+	"~flushall":  {emit: renamedTo("FLUSHALL", 0, feed.AllShards), always: true},
+	"~swapdb":    {emit: renamedTo("SWAPDB", 2, feed.AllShards), always: true},
+	"~lpopfirst": {emit: pop("RIGHT", "RPOP", "LPOP")},
+	"~zpop":      {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~zmpop":     {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~lrotate":   {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
 
 	// These build a large value in many steps. To send it whole after each would take quadratic time.
-	"~lextend": {tell: func(c *call) { c.on("RPUSH", words.Packed(c.args[2]).Args()...) }},
-	"~sextend": {tell: extendSet},
-	"~zextend": {tell: extendSortedSet},
-	"~fill":    {tell: filled, always: true},
-	"~load":    {tell: loaded, always: true},
+	"~lextend": {emit: func(c *call) { c.emit("RPUSH", words.Packed(c.args[2]).Args()...) }},
+	"~sextend": {emit: extendSet},
+	"~zextend": {emit: extendSortedSet},
+	"~fill":    {emit: afterFill, always: true},
+	"~load":    {emit: afterLoad, always: true},
 }
 
 // as returns the rule of a command that is another one with its first n arguments.
-func as(name string, n int, flag feed.Flag) func(*call) {
+func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
 }
 
@@ -76,47 +76,47 @@ func setString(c *call) {
 	switch options := c.args[3:]; {
 	case len(options) == 0:
 		verbatim(c)
-	case c.ks.Expiry(c.record()) != 0 && !slices.ContainsFunc(options, is("KEEPTTL")):
+	case c.ks.Expiry(c.record()) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")):
 		setWithExpiry(2)(c)
 	default:
-		c.on("SET", slices.Insert(slices.DeleteFunc(slices.Clone(options), is("GET")), 0, c.args[2])...)
+		c.emit("SET", slices.Insert(slices.DeleteFunc(slices.Clone(options), isKeyword("GET")), 0, c.args[2])...)
 	}
 }
 
 // setWithExpiry returns the rule of a command that sets the string at this argument, and a time to live.
 func setWithExpiry(value int) func(*call) {
-	return func(c *call) { c.on("SET", c.args[value], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
+	return func(c *call) { c.emit("SET", c.args[value], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
 }
 
 func expiry(c *call) {
 	switch r := c.record(); {
 	case r == 0:
-		c.on("DEL")
+		c.emit("DEL")
 	case c.ks.Expiry(r) == 0:
-		c.on("PERSIST")
+		c.emit("PERSIST")
 	case c.name == "GETEX":
-		c.on("PEXPIREAT", integer(c.ks.Expiry(r)))
+		c.emit("PEXPIREAT", integer(c.ks.Expiry(r)))
 	default:
-		c.on("PEXPIREAT", append([][]byte{integer(c.ks.Expiry(r))}, c.args[3:]...)...)
+		c.emit("PEXPIREAT", append([][]byte{integer(c.ks.Expiry(r))}, c.args[3:]...)...)
 	}
 }
 
 // pop returns the rule of a step with a key, an end and perhaps a count. With a count it replies with the key and an array
 // of what it has popped.
-func pop(end, there, otherwise string) func(*call) {
+func pop(end, ifMatch, otherwise string) func(*call) {
 	return func(c *call) {
 		name := otherwise
-		if is(end)(c.args[2]) {
-			name = there
+		if isKeyword(end)(c.args[2]) {
+			name = ifMatch
 		}
 		if len(c.args) == 3 {
-			c.on(name)
+			c.emit(name)
 			return
 		}
 		_, rest := reply.Parse(c.reply)
 		_, rest = reply.Parse(rest)
 		popped, _ := reply.Parse(rest)
-		c.on(name, integer(int64(popped.Len)))
+		c.emit(name, integer(int64(popped.Len)))
 	}
 }
 
@@ -127,7 +127,7 @@ func extendSet(c *call) {
 		all = append(all, member)
 	}
 	if len(all) > 0 {
-		c.on("SADD", all...)
+		c.emit("SADD", all...)
 	}
 }
 
@@ -137,19 +137,19 @@ func extendSortedSet(c *call) {
 		all = append(all, num.AppendDouble(nil, zset.ScoreOf(pair[1])), pair[0])
 	}
 	if len(all) > 0 {
-		c.on("ZADD", all...)
+		c.emit("ZADD", all...)
 	}
 }
 
 // filled sends the key after the last step, which has an event.
-func filled(c *call) {
+func afterFill(c *call) {
 	if len(c.args) > 3 {
 		wholeKey(c)
 	}
 }
 
 // loaded sends the key after the last step, which has the options of RESTORE.
-func loaded(c *call) {
+func afterLoad(c *call) {
 	if len(c.args) >= 5 {
 		restore(c, c.args[5:]...)
 	}

@@ -45,11 +45,11 @@ func (s *source) charge(expanded, stored int) bool {
 	if b.atomic && b.expanded > freeExpansion+maxExpansion*(s.offset()-b.start) {
 		s.fail("%w", errExpansion)
 	}
-	return s.affords(0)
+	return s.canAfford(0)
 }
 
 // affords reports whether the budget has room for n temporary bytes. If it has not, reading fails.
-func (s *source) affords(n int) bool {
+func (s *source) canAfford(n int) bool {
 	if b := &s.budget; b.limit > 0 && b.stored+int64(n) > b.limit {
 		s.fail("%w", ErrTooLarge)
 	}

@@ -24,7 +24,7 @@ func forgedStream(nodes, entries int, fields ...[]byte) []byte {
 		}
 		p = p.AppendInt(0)
 		for seq := range entries {
-			p = p.AppendInt(entrySame).AppendInt(0).AppendInt(int64(seq))
+			p = p.AppendInt(entrySameFields).AppendInt(0).AppendInt(int64(seq))
 			for range fields {
 				p = p.Append(nil)
 			}
@@ -46,7 +46,7 @@ func forgedPending(name []byte, pending int) []byte {
 	w.Consumers(1)
 	w.Consumer("c", 1, pending)
 	for i := range pending {
-		w.Owned(stream.ID{Seq: uint64(i + 1)})
+		w.ConsumerPending(stream.ID{Seq: uint64(i + 1)})
 	}
 	return w.dst
 }
@@ -101,7 +101,7 @@ func TestOneBudgetPerValue(t *testing.T) {
 func readFile(file string, limit int64) (*Summary, error) {
 	return Read(strings.NewReader(file), Options{
 		Config: engine.DefaultConfig(), MaxValue: limit, Shards: 1, Shard: func(uint16) int { return 0 },
-		Take: func(_ int, ops []byte) ([]byte, error) { return ops, nil },
+		Emit: func(_ int, ops []byte) ([]byte, error) { return ops, nil },
 	})
 }
 

@@ -14,48 +14,48 @@ import (
 // during the calls. It is not safe for concurrent use.
 type Encoder struct {
 	// Plain leaves texts uncompressed.
-	Plain bool
+	NoCompression bool
 	// Access writes when keys were last used, or with an LFU policy, how often.
 	Access, LFU bool
 
-	lzf   compressor
-	short []byte
-	pack  listpack.Pack
-	refs  []data.Ref
+	lzf         compressor
+	compressBuf []byte
+	pack        listpack.Pack
+	refs        []data.Ref
 }
 
 // Rest is what is still to be written of a large value. The value must not change until all is written.
-type Rest struct {
-	ks   *keyspace.Keyspace
-	text []byte          // of a string
-	of   keyspace.Object // else
-	at   uint64          // the next byte, element of a list, or position in the scan of a table
+type Cursor struct {
+	ks     *keyspace.Keyspace
+	text   []byte          // of a string
+	object keyspace.Object // else
+	pos    uint64          // the next byte, element of a list, or position in the scan of a table
 }
 
 // Resume returns the rest of the large value in record r from where At has told.
-func Resume(ks *keyspace.Keyspace, r data.Ref, at uint64) *Rest {
-	rest := &Rest{ks: ks, at: at, of: ks.Object(r)}
-	if rest.of == nil {
-		rest.text = ks.Arena.Val(r)
+func Resume(ks *keyspace.Keyspace, r data.Ref, at uint64) *Cursor {
+	remaining := &Cursor{ks: ks, pos: at, object: ks.Object(r)}
+	if remaining.object == nil {
+		remaining.text = ks.Arena.Val(r)
 	}
-	return rest
+	return remaining
 }
 
 // At returns how far the value is written, for Resume.
-func (r *Rest) At() uint64 { return r.at }
+func (r *Cursor) Position() uint64 { return r.pos }
 
 // Key appends the key of record r and its whole value.
 func (e *Encoder) Key(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
-	dst, rest := e.Begin(dst, ks, r)
-	for more := rest != nil; more; {
-		dst, more = e.More(dst, rest, 1<<30)
+	dst, remaining := e.Begin(dst, ks, r)
+	for more := remaining != nil; more; {
+		dst, more = e.More(dst, remaining, 1<<30)
 	}
 	return dst
 }
 
 // Begin appends the key of record r, and its value unless that is large: then More appends the rest of it,
 // which is not nil.
-func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Rest) {
+func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	if at := ks.Expiry(r); at != 0 {
 		dst = binary.LittleEndian.AppendUint64(append(dst, opExpiryMillis), uint64(at))
 	}
@@ -70,7 +70,7 @@ func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 }
 
 // Value appends the value of record r, without its key, as Begin does.
-func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Rest) {
+func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	return e.value(append(dst, typeOf(ks, r)), ks, r)
 }
 
@@ -91,12 +91,12 @@ func typeOf(ks *keyspace.Keyspace, r data.Ref) byte {
 }
 
 // value appends the value of record r, or its begin.
-func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Rest) {
+func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	val := ks.Arena.Val(r)
 	switch kind := ks.Kind(r); {
 	case kind == keyspace.String && ks.IsInt(r):
 		return e.integer(dst, int64(binary.LittleEndian.Uint64(val))), nil
-	case kind == keyspace.String && len(val) > mostCompressed:
+	case kind == keyspace.String && len(val) > maxCompressed:
 		return appendLength(dst, uint64(len(val))), Resume(ks, r, 0)
 	case kind == keyspace.List && ks.IsPacked(r):
 		return e.text(append(dst, 1, nodePacked), val), nil
@@ -114,46 +114,46 @@ func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 const scanBatch = 128
 
 // More appends the next elements of a large value, about most bytes. more is false once nothing is left.
-func (e *Encoder) More(dst []byte, rest *Rest, most int) (out []byte, more bool) {
-	end := len(dst) + most
-	switch of := rest.of.(type) {
+func (e *Encoder) More(dst []byte, remaining *Cursor, limit int) (out []byte, more bool) {
+	end := len(dst) + limit
+	switch object := remaining.object.(type) {
 	case nil:
-		part := rest.text[rest.at:]
-		part = part[:min(most, len(part))]
-		rest.at += uint64(len(part))
-		return append(dst, part...), rest.at < uint64(len(rest.text))
+		part := remaining.text[remaining.pos:]
+		part = part[:min(limit, len(part))]
+		remaining.pos += uint64(len(part))
+		return append(dst, part...), remaining.pos < uint64(len(remaining.text))
 	case *list.Long:
-		of.EachNode(int(rest.at), func(entries []byte, n int, plain bool) bool {
+		object.EachNode(int(remaining.pos), func(entries []byte, n int, plain bool) bool {
 			dst = e.node(dst, entries, n, plain)
-			rest.at += uint64(n)
+			remaining.pos += uint64(n)
 			return len(dst) < end
 		})
-		return dst, rest.at < uint64(of.Len())
+		return dst, remaining.pos < uint64(object.Len())
 	case *stream.Stream:
-		for ; rest.at < uint64(of.Nodes()); rest.at++ {
+		for ; remaining.pos < uint64(object.Nodes()); remaining.pos++ {
 			if len(dst) >= end {
 				return dst, true
 			}
-			dst = e.streamNode(dst, of, int(rest.at))
+			dst = e.streamNode(dst, object, int(remaining.pos))
 		}
-		return e.streamEnd(dst, of), false
+		return e.streamTrailer(dst, object), false
 	}
-	of := rest.of.(keyspace.Tabled)
-	arena, done := rest.ks.Arena, false
+	object := remaining.object.(keyspace.TableObject)
+	arena, done := remaining.ks.Arena, false
 	for !done && len(dst) < end {
 		e.refs = e.refs[:0]
-		rest.at, done = of.Table().Scan(arena, rest.ks.Hasher(), rest.at, scanBatch, func(r data.Ref) { e.refs = append(e.refs, r) })
+		remaining.pos, done = object.Table().Scan(arena, remaining.ks.Hasher(), remaining.pos, scanBatch, func(r data.Ref) { e.refs = append(e.refs, r) })
 		for _, r := range e.refs {
-			dst = e.Element(dst, of.Kind(), arena.Key(r), arena.Val(r))
+			dst = e.Element(dst, object.Kind(), arena.Key(r), arena.Val(r))
 		}
 	}
 	return dst, !done
 }
 
 // Element appends an element of a large set, sorted set or hash. val is as in keyspace.Tabled.
-func (e *Encoder) Element(dst []byte, of keyspace.Kind, name, val []byte) []byte {
+func (e *Encoder) Element(dst []byte, kind keyspace.Kind, name, val []byte) []byte {
 	dst = e.text(dst, name)
-	switch of {
+	switch kind {
 	case keyspace.Hash:
 		return e.text(dst, val)
 	case keyspace.SortedSet: // the score, as in the file
@@ -167,17 +167,17 @@ func (e *Encoder) node(dst, entries []byte, n int, plain bool) []byte {
 	switch {
 	case !plain:
 		e.pack = listpack.FromEntries(e.pack, entries, n)
-	case len(entries) < mostPacked:
+	case len(entries) < maxPackedElement:
 		e.pack = listpack.Init(e.pack).Append(entries)
 	default:
 		return e.text(append(dst, nodePlain), entries)
 	}
 	dst = e.text(append(dst, nodePacked), e.pack)
-	if cap(e.pack) > keptText {
+	if cap(e.pack) > maxRetainedBuffer {
 		e.pack = nil
 	}
 	return dst
 }
 
 // mostPacked is up to how many bytes an element is written in a listpack.
-const mostPacked = 1 << 29
+const maxPackedElement = 1 << 29

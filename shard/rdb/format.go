@@ -10,7 +10,7 @@ const (
 )
 
 // known tells whether files and payloads of a version can be read. What is new in one has types of its own.
-func known(version int) bool {
+func supportedVersion(version int) bool {
 	return version >= 1 && version <= Newest || version >= firstValkey && version <= newestValkey
 }
 

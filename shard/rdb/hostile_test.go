@@ -93,7 +93,7 @@ func TestHostilePayloads(t *testing.T) {
 			t.Errorf("%s was taken: %v", what, err)
 		}
 		t.Logf("%s: %v", what, err)
-		if of := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); of != errors.Is(err, rdb.ErrNotThere) {
+		if of := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); of != errors.Is(err, rdb.ErrUnsupported) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -101,11 +101,11 @@ func TestHostilePayloads(t *testing.T) {
 
 // TestMemoryFollowsWhatArrives: neither announced lengths nor endless input take more memory than what is read.
 func TestMemoryFollowsWhatArrives(t *testing.T) {
-	read := func(in io.Reader, most int) error {
+	read := func(in io.Reader, limit int) error {
 		taken := 0
 		_, err := rdb.Read(in, rdb.Options{Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
-			Take: func(_ int, ops []byte) ([]byte, error) {
-				if taken += len(ops); taken > most {
+			Emit: func(_ int, ops []byte) ([]byte, error) {
+				if taken += len(ops); taken > limit {
 					return nil, io.ErrShortBuffer
 				}
 				return ops, nil
@@ -155,9 +155,9 @@ func FuzzPayload(f *testing.F) {
 		}
 		var k keyspace.Key
 		ks.Key(&k, 0, []byte("key"))
-		again, rest := new(rdb.Encoder).Value(nil, ks, ks.Peek(&k))
-		for more := rest != nil; more; {
-			again, more = new(rdb.Encoder).More(again, rest, 100)
+		again, remaining := new(rdb.Encoder).Value(nil, ks, ks.Peek(&k))
+		for more := remaining != nil; more; {
+			again, more = new(rdb.Encoder).More(again, remaining, 100)
 		}
 		if err := restored(ks, rdb.AppendFooter(again), h.Config); err != nil {
 			t.Errorf("%q was written again as %q: %v", value, again, err)

@@ -52,7 +52,7 @@ func BenchmarkLoad(b *testing.B) {
 			b.Fatal(err)
 		}
 		s, err := rdb.Read(f, rdb.Options{Config: engine.DefaultConfig(), Now: 1, Shards: shards, Shard: func(in uint16) int { return int(in) * shards / slot.Count },
-			Take: func(i int, ops []byte) ([]byte, error) {
+			Emit: func(i int, ops []byte) ([]byte, error) {
 				jobs[i%workers] <- job{i, ops}
 				select {
 				case b := <-free:

@@ -11,51 +11,51 @@ import (
 
 const (
 	maxLiteral  = 32
-	maxCopy     = 264 // longest copy
+	maxMatch    = 264 // longest copy
 	maxDistance = 1 << 13
-	leastCopy   = 3
-	longCopy    = 7 // in the three bits of length: a byte of length follows
+	minMatch    = 3
+	longMatch   = 7 // in the three bits of length: a byte of length follows
 
 	// lzfGrowth is more than how many times its length a text can have uncompressed.
-	lzfGrowth = maxCopy / leastCopy
+	lzfGrowth = maxMatch / minMatch
 
-	leastHashBits, mostHashBits = 8, 14
+	minHashBits, maxHashBits = 8, 14
 )
 
 // compressor compresses texts. Its zero value is ready for use.
 type compressor struct {
 	last []uint32 // where three bytes with this hash were last, plus from
-	from uint32   // positions of the present text begin after it
+	base uint32   // positions of the present text begin after it
 }
 
 // append appends src compressed. It returns nil if that is not shorter by at least spare bytes.
 func (c *compressor) append(dst, src []byte, spare int) []byte {
-	if uint64(c.from)+uint64(len(src))+1 > 1<<32-1 {
+	if uint64(c.base)+uint64(len(src))+1 > 1<<32-1 {
 		*c = compressor{}
 	}
-	if bits := min(max(leastHashBits, bits.Len(uint(len(src)))), mostHashBits); len(c.last) < 1<<bits {
+	if bits := min(max(minHashBits, bits.Len(uint(len(src)))), maxHashBits); len(c.last) < 1<<bits {
 		*c = compressor{last: make([]uint32, 1<<bits)}
 	}
 	shift := 33 - bits.Len(uint(len(c.last)))
 	limit := len(dst) + len(src) - spare
 	literal := 0 // where the present run of literals begins
 	i := 0
-	for ; i+leastCopy < len(src) && len(dst)+i-literal < limit; i++ {
+	for ; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
 		word := binary.LittleEndian.Uint32(src[i:]) << 8
 		slot := &c.last[word*2654435761>>shift]
-		at := int(*slot) - int(c.from) - 1
-		*slot = c.from + uint32(i) + 1
+		at := int(*slot) - int(c.base) - 1
+		*slot = c.base + uint32(i) + 1
 		if at < 0 || i-at > maxDistance || src[at] != src[i] || src[at+1] != src[i+1] || src[at+2] != src[i+2] {
 			continue
 		}
-		n := leastCopy
-		for most := min(maxCopy, len(src)-i); n < most && src[at+n] == src[i+n]; n++ {
+		n := minMatch
+		for limit := min(maxMatch, len(src)-i); n < limit && src[at+n] == src[i+n]; n++ {
 		}
-		dst = appendCopy(appendLiteral(dst, src[literal:i]), i-at-1, n)
+		dst = appendMatch(appendLiteral(dst, src[literal:i]), i-at-1, n)
 		i += n - 1
 		literal = i + 1
 	}
-	c.from += uint32(len(src)) + 1
+	c.base += uint32(len(src)) + 1
 	if dst = appendLiteral(dst, src[literal:]); len(dst) > limit {
 		return nil
 	}
@@ -71,16 +71,16 @@ func appendLiteral(dst, b []byte) []byte {
 	return dst
 }
 
-func appendCopy(dst []byte, distance, n int) []byte {
+func appendMatch(dst []byte, distance, n int) []byte {
 	n -= 2
-	if n < longCopy {
+	if n < longMatch {
 		return append(dst, byte(n<<5|distance>>8), byte(distance))
 	}
-	return append(dst, byte(longCopy<<5|distance>>8), byte(n-longCopy), byte(distance))
+	return append(dst, byte(longMatch<<5|distance>>8), byte(n-longMatch), byte(distance))
 }
 
 // expand appends what src stands for, which must have n bytes; false: it has not.
-func expand(dst, src []byte, n int) ([]byte, bool) {
+func decompress(dst, src []byte, n int) ([]byte, bool) {
 	from := len(dst)
 	for len(src) > 0 {
 		c := int(src[0])
@@ -93,13 +93,13 @@ func expand(dst, src []byte, n int) ([]byte, bool) {
 			continue
 		}
 		size, head := c>>5, 2
-		if size == longCopy {
+		if size == longMatch {
 			head = 3
 		}
 		if len(src) < head {
 			return dst, false
 		}
-		if size == longCopy {
+		if size == longMatch {
 			size += int(src[1])
 		}
 		size += 2

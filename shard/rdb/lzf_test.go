@@ -36,11 +36,11 @@ func TestCompressed(t *testing.T) {
 		if len(short) > len(text)+4 {
 			t.Fatalf("%d bytes became %d", len(text), len(short)-4)
 		}
-		got, ok := expand([]byte("head"), short[4:], len(text))
+		got, ok := decompress([]byte("head"), short[4:], len(text))
 		if !ok || !bytes.Equal(got[4:], text) {
 			t.Fatalf("%q came back as %q, %v", text, got, ok)
 		}
-		if _, ok := expand(nil, short[4:], len(text)+1); ok {
+		if _, ok := decompress(nil, short[4:], len(text)+1); ok {
 			t.Fatal("a wrong length was taken")
 		}
 	})

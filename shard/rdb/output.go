@@ -17,61 +17,61 @@ import (
 )
 
 // firstLook is with how many elements a collection is first searched for one that is there twice.
-const firstLook = 1 << 16
+const firstDuplicateCheck = 1 << 16
 
 // batch is about how many bytes of operations are given away at once.
-const batch = 64 << 10
+const batchBytes = 64 << 10
 
 var (
-	errTwice = errors.New("an element is there twice")
-	errNaN   = errors.New("a score is not a number")
+	errDuplicate = errors.New("an element is there twice")
+	errNaN       = errors.New("a score is not a number")
 )
 
 // output makes a key's value of elements, as operations for an Import. A collection is small as long as the
 // limits allow it.
-type output struct {
+type valueBuilder struct {
 	keyspace.Entry
 	cfg *engine.Config
 	ops []byte
 	// full is called when ops has batch bytes, within a large value.
-	full func()
+	flush func()
 	// strict finds elements that are there twice also in large values. Else the Import does.
 	strict bool
 
-	kind  keyspace.Kind
-	large bool
-	n     int           // elements
-	names []uint64      // hashes of their names
-	look  int           // with how many of them twice is asked
-	pack  listpack.Pack // a small hash or list
-	ints  intset.Set
-	zset  zset.Packer
-	score [zset.ScoreBytes]byte
+	kind      keyspace.Kind
+	large     bool
+	n         int           // elements
+	names     []uint64      // hashes of their names
+	nextCheck int           // with how many of them twice is asked
+	pack      listpack.Pack // a small hash or list
+	ints      intset.Set
+	zset      zset.Packer
+	score     [zset.ScoreBytes]byte
 }
 
 // str makes val the value.
-func (o *output) str(val []byte) {
+func (o *valueBuilder) str(val []byte) {
 	if n, ok := num.ParseInt(val); ok {
 		o.ops = o.AppendInt(o.ops, n)
 		return
 	}
-	if len(val) <= batch {
+	if len(val) <= batchBytes {
 		o.ops = o.AppendString(o.ops, val)
 		return
 	}
 	o.kind = keyspace.String
 	o.ops = o.AppendLarge(o.ops, o.kind, 0)
 	for at := 0; at < len(val); {
-		part := val[at:min(len(val), at+batch)]
-		o.ops = keyspace.AppendPart(o.ops, at, part)
+		part := val[at:min(len(val), at+batchBytes)]
+		o.ops = keyspace.AppendBytes(o.ops, at, part)
 		at += len(part)
-		o.full()
+		o.flush()
 	}
 }
 
 // begin begins a collection.
-func (o *output) begin(kind keyspace.Kind) {
-	o.kind, o.large, o.n, o.names, o.look = kind, false, 0, o.names[:0], firstLook
+func (o *valueBuilder) begin(kind keyspace.Kind) {
+	o.kind, o.large, o.n, o.names, o.nextCheck = kind, false, 0, o.names[:0], firstDuplicateCheck
 	switch kind {
 	case keyspace.Set:
 		o.ints = intset.Init(o.ints)
@@ -83,11 +83,11 @@ func (o *output) begin(kind keyspace.Kind) {
 }
 
 // add adds an element. val is a field's value or, as a double, a member's score.
-func (o *output) add(name, val []byte) error {
+func (o *valueBuilder) add(name, val []byte) error {
 	o.n++
 	if o.kind != keyspace.List && (o.strict || !o.large) {
-		if o.names = append(o.names, xxh3.Hash(name)); len(o.names) >= o.look && o.twice() {
-			return errTwice
+		if o.names = append(o.names, xxh3.Hash(name)); len(o.names) >= o.nextCheck && o.hasDuplicate() {
+			return errDuplicate
 		}
 	}
 	if o.kind == keyspace.SortedSet && math.IsNaN(zset.ScoreOf(val)) {
@@ -97,14 +97,14 @@ func (o *output) add(name, val []byte) error {
 		if o.addSmall(name, val) {
 			return nil
 		}
-		o.enlarge()
+		o.convertToLarge()
 	}
 	o.element(name, val)
 	return nil
 }
 
 // addSmall adds an element to a small collection; false: it would not be small.
-func (o *output) addSmall(name, val []byte) bool {
+func (o *valueBuilder) addSmall(name, val []byte) bool {
 	switch o.kind {
 	case keyspace.Hash:
 		if o.n > o.cfg.HashMaxEntries || max(len(name), len(val)) > o.cfg.HashMaxValue || !o.pack.Fits(len(name)+len(val)) {
@@ -112,7 +112,7 @@ func (o *output) addSmall(name, val []byte) bool {
 		}
 		o.pack = o.pack.Append(name).Append(val)
 	case keyspace.List:
-		if !list.Admits(o.cfg, o.pack, 1, len(name)) {
+		if !list.FitsPack(o.cfg, o.pack, 1, len(name)) {
 			return false
 		}
 		o.pack = o.pack.Append(name)
@@ -129,7 +129,7 @@ func (o *output) addSmall(name, val []byte) bool {
 }
 
 // enlarge makes the small collection a large one.
-func (o *output) enlarge() {
+func (o *valueBuilder) convertToLarge() {
 	o.large = true
 	o.ops = o.AppendLarge(o.ops, o.kind, o.cfg.ListMaxSize)
 	switch o.kind {
@@ -142,7 +142,7 @@ func (o *output) enlarge() {
 		var text [zset.ScoreBytes]byte // not o.score, which may hold the score of the element that is being added
 		o.zset.Each(func(member []byte, score float64) { o.element(member, zset.AppendScore(text[:0], score)) })
 	default:
-		items := sequence{rest: o.pack.Entries(), form: inListpack}
+		items := sequence{rest: o.pack.Entries(), form: formListpack}
 		for name, ok := items.next(); ok; name, ok = items.next() {
 			var val []byte
 			if o.kind == keyspace.Hash {
@@ -154,22 +154,22 @@ func (o *output) enlarge() {
 }
 
 // element adds an element to a large collection.
-func (o *output) element(name, val []byte) {
+func (o *valueBuilder) element(name, val []byte) {
 	if o.kind == keyspace.List {
 		o.ops = keyspace.AppendItem(o.ops, name)
 	} else {
 		o.ops = keyspace.AppendElement(o.ops, name, val)
 	}
-	if len(o.ops) >= batch {
-		o.full()
+	if len(o.ops) >= batchBytes {
+		o.flush()
 	}
 }
 
 // twice tells whether an element is there twice. It is asked now and then, so that what repeats itself without end
 // takes little memory.
-func (o *output) twice() bool {
+func (o *valueBuilder) hasDuplicate() bool {
 	slices.Sort(o.names)
-	o.look = max(firstLook, 4*len(o.names))
+	o.nextCheck = max(firstDuplicateCheck, 4*len(o.names))
 	for i := 1; i < len(o.names); i++ {
 		if o.names[i] == o.names[i-1] {
 			return true
@@ -179,9 +179,9 @@ func (o *output) twice() bool {
 }
 
 // end ends a collection, which must have elements.
-func (o *output) end() error {
-	if (o.strict || !o.large) && o.twice() {
-		return errTwice
+func (o *valueBuilder) end() error {
+	if (o.strict || !o.large) && o.hasDuplicate() {
+		return errDuplicate
 	}
 	switch {
 	case o.large && o.kind != keyspace.List:
@@ -198,7 +198,7 @@ func (o *output) end() error {
 }
 
 // doubleOf reads a score that is written as text.
-func (o *output) doubleOf(text []byte) ([]byte, error) {
+func (o *valueBuilder) parseScore(text []byte) ([]byte, error) {
 	score, ok := num.ParseFloat(text)
 	if !ok {
 		return nil, errNaN

@@ -23,7 +23,7 @@ func AppendFooter(value []byte) []byte {
 // hasFooter tells whether a payload ends with a known version and its checksum.
 func hasFooter(payload []byte) bool {
 	end := len(payload) - footerBytes
-	return end >= 0 && known(int(binary.LittleEndian.Uint16(payload[end:]))) &&
+	return end >= 0 && supportedVersion(int(binary.LittleEndian.Uint16(payload[end:]))) &&
 		binary.LittleEndian.Uint64(payload[end+2:]) == checksum(0, payload[:end+2])
 }
 
@@ -32,18 +32,18 @@ func hasFooter(payload []byte) bool {
 // or nil. What take gets is right only if there is no error in the end. Who reads a payload again, which had none, says so.
 // The error wraps ErrTooLarge if the value needs more than limit bytes of memory; a limit of 0 allows any size.
 func ReadPayload(
-	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, again bool, take func(ops []byte) (next []byte),
+	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, validated bool, emit func(ops []byte) (next []byte),
 ) error {
 	end := len(payload) - footerBytes
-	if !again && (end < 1 || !hasFooter(payload)) {
+	if !validated && (end < 1 || !hasFooter(payload)) {
 		return ErrFooter
 	}
-	d := decoder{source: source{buf: payload[:end]}, output: output{Entry: *key, cfg: cfg, strict: !again}}
+	d := decoder{source: source{buf: payload[:end]}, valueBuilder: valueBuilder{Entry: *key, cfg: cfg, strict: !validated}}
 	d.budget = budget{limit: limit, atomic: true}
 	d.valkey = binary.LittleEndian.Uint16(payload[end:]) >= firstValkey
-	d.full = func() {
-		if len(d.ops) >= batch {
-			d.ops = d.AppendMore(take(d.ops)[:0], d.kind, cfg.ListMaxSize)
+	d.flush = func() {
+		if len(d.ops) >= batchBytes {
+			d.ops = d.AppendMore(emit(d.ops)[:0], d.kind, cfg.ListMaxSize)
 		}
 	}
 	empty := d.value(d.byte())
@@ -57,6 +57,6 @@ func ReadPayload(
 	if d.err != nil {
 		return &Error{Offset: d.offset(), DB: int(key.DB), Key: string(key.Name), Err: d.err}
 	}
-	take(d.ops)
+	emit(d.ops)
 	return nil
 }

@@ -29,10 +29,10 @@ func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, piece int) []byte
 		w.Database(db, ks.Len(db), ks.Volatile(db))
 		for pos := uint64(0); pos < keyspace.ScanEnd; {
 			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
-				b, rest := e.Begin(nil, ks, r)
+				b, remaining := e.Begin(nil, ks, r)
 				_, _ = w.Write(b)
-				for more := rest != nil; more; {
-					b, more = e.More(b[:0], rest, piece)
+				for more := remaining != nil; more; {
+					b, more = e.More(b[:0], remaining, piece)
 					_, _ = w.Write(b)
 				}
 			})
@@ -58,7 +58,7 @@ func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rd
 	}
 	s, err := rdb.Read(bytes.NewReader(file), rdb.Options{
 		Config: cfg, Now: now, Shards: testShards, Shard: shardOf,
-		Take: func(i int, ops []byte) ([]byte, error) { return ops, imports[i].Apply(ops) },
+		Emit: func(i int, ops []byte) ([]byte, error) { return ops, imports[i].Apply(ops) },
 	})
 	for _, m := range imports {
 		m.Finish()
@@ -163,7 +163,7 @@ func deliver(h *enginetest.Harness) {
 }
 
 func TestFilesAreReadAgain(t *testing.T) {
-	for _, e := range []*rdb.Encoder{{}, {Plain: true}, {Access: true}, {Access: true, LFU: true}} {
+	for _, e := range []*rdb.Encoder{{}, {NoCompression: true}, {Access: true}, {Access: true, LFU: true}} {
 		h := enginetest.New(t, shard.Commands())
 		fill(h)
 		deliver(h)

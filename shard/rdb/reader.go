@@ -21,7 +21,7 @@ const (
 // ErrNotThere is wrapped by errors about what Troupe does not have yet, as a type of value.
 //
 //lint:ignore ST1005 it begins with a name
-var ErrNotThere = errors.New("Troupe does not have yet")
+var ErrUnsupported = errors.New("Troupe does not have yet")
 
 // Options are what Read needs to know.
 type Options struct {
@@ -31,7 +31,7 @@ type Options struct {
 	Shard  func(slot uint16) int
 	// Take takes operations for a keyspace.Import of a shard. They are to be carried out in the order of
 	// the calls, by one Import or by one each. It returns the memory for the next ones, or nil. An error ends the reading.
-	Take func(shard int, ops []byte) (next []byte, err error)
+	Emit func(shard int, ops []byte) (next []byte, err error)
 	// Progress, if not nil, is told now and then how many more keys were read.
 	Progress func(keys int)
 	// MaxValue is how many bytes of memory one value may take. 0 allows any size.
@@ -79,13 +79,13 @@ type reader struct {
 	decoder
 	Options
 	Summary
-	batches [][]byte // of operations, by shard
-	shard   int      // of the present key
-	from    int      // where its operations begin
-	key     []byte   // the present one
-	idle    int64    // of the next key, -1: unknown
-	often   int
-	told    int // keys, to Progress
+	batches   [][]byte // of operations, by shard
+	shard     int      // of the present key
+	from      int      // where its operations begin
+	key       []byte   // the present one
+	idle      int64    // of the next key, -1: unknown
+	frequency int
+	reported  int // keys, to Progress
 }
 
 // Read reads an RDB file, of Redis 2.4 to 8.8 and Valkey up to 9.1. It reads up to its end, and perhaps
@@ -93,32 +93,32 @@ type reader struct {
 func Read(in io.Reader, o Options) (*Summary, error) {
 	r := &reader{Options: o, batches: make([][]byte, o.Shards)}
 	r.cfg, r.in, r.buf = o.Config, in, make([]byte, 0, readBuffer)
-	r.full, r.strict, r.budget.limit = r.takeFull, o.Strict, o.MaxValue
+	r.flush, r.strict, r.budget.limit = r.flushPartial, o.Strict, o.MaxValue
 	r.Memory = make([]int64, o.Shards)
 	r.Properties = map[string]string{}
-	r.begin()
+	r.readHeader()
 	for r.err == nil && r.next() {
 	}
 	for i := range r.batches {
-		r.take(i)
+		r.flushShard(i)
 	}
 	r.Bytes = r.offset()
 	if r.err == nil {
 		r.Rest = r.buf[r.at:]
 		return &r.Summary, nil
 	}
-	var taking takeError
-	if errors.As(r.err, &taking) {
-		return &r.Summary, taking.error
+	var emitErr emitError
+	if errors.As(r.err, &emitErr) {
+		return &r.Summary, emitErr.error
 	}
 	return &r.Summary, &Error{Offset: r.Bytes, DB: int(r.DB), Key: string(r.key), Err: r.err}
 }
 
 // takeError is an error of Take.
-type takeError struct{ error }
+type emitError struct{ error }
 
 // begin reads the first bytes, which tell the version.
-func (r *reader) begin() {
+func (r *reader) readHeader() {
 	head := string(r.raw(len("REDIS0010")))
 	if r.err != nil {
 		return
@@ -131,16 +131,16 @@ func (r *reader) begin() {
 	switch {
 	case !ok || err != nil:
 		r.fail("this is no RDB file")
-	case !known(version):
+	case !supportedVersion(version):
 		r.fail("version %d of RDB files, and the newest that can be read is %d", version, Newest)
 	}
 	r.Version, r.valkey = version, version >= firstValkey
-	r.forget()
+	r.resetKey()
 }
 
 // forget forgets what was said about the last key.
-func (r *reader) forget() {
-	r.Expiry, r.idle, r.often, r.key = 0, -1, -1, r.key[:0]
+func (r *reader) resetKey() {
+	r.Expiry, r.idle, r.frequency, r.key = 0, -1, -1, r.key[:0]
 	r.resetBudget()
 }
 
@@ -148,7 +148,7 @@ func (r *reader) forget() {
 func (r *reader) next() bool {
 	switch op := r.byte(); op {
 	case opEnd:
-		r.checksum()
+		r.verifyChecksum()
 		return false
 	case opDatabase:
 		db := r.length()
@@ -165,16 +165,16 @@ func (r *reader) next() bool {
 		r.length()
 		r.length()
 	case opAux:
-		r.property()
+		r.readAux()
 	case opExpiryMillis:
-		r.expires(int64(r.uint64()))
+		r.setExpiry(int64(r.uint64()))
 	case opExpiry:
 		b := r.bytes(4)
-		r.expires(1000 * int64(int32(uint32(b[0])|uint32(b[1])<<8|uint32(b[2])<<16|uint32(b[3])<<24)))
+		r.setExpiry(1000 * int64(int32(uint32(b[0])|uint32(b[1])<<8|uint32(b[2])<<16|uint32(b[3])<<24)))
 	case opIdle:
 		r.idle = int64(min(r.length(), 1<<32))
 	case opFrequency:
-		r.often = int(r.byte())
+		r.frequency = int(r.byte())
 	case opFunction, opOldFunction:
 		r.Libraries = appendLibrary(r.Libraries, &r.decoder, op)
 	case opModuleAux:
@@ -183,7 +183,7 @@ func (r *reader) next() bool {
 		if r.valkey {
 			r.fail("%w", ErrSlotMigration)
 		} else {
-			r.fail("metadata that a module has attached to a key, which %w", ErrNotThere)
+			r.fail("metadata that a module has attached to a key, which %w", ErrUnsupported)
 		}
 	default:
 		r.entry(op)
@@ -195,9 +195,9 @@ func (r *reader) next() bool {
 var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: wait for its end")
 
 // expires sets the next key's expiry. One before 1970 is over too.
-func (r *reader) expires(at int64) { r.Expiry = max(at, 1) }
+func (r *reader) setExpiry(at int64) { r.Expiry = max(at, 1) }
 
-func (r *reader) property() {
+func (r *reader) readAux() {
 	name := string(r.text())
 	value := r.text()
 	if len(name) <= maxProperty && len(value) <= maxProperty && len(r.Properties) < maxProperties {
@@ -206,14 +206,14 @@ func (r *reader) property() {
 }
 
 // checksum compares the file's with its bytes. Files before version 5 have none, and 0 is none.
-func (r *reader) checksum() {
+func (r *reader) verifyChecksum() {
 	if r.Version < 5 {
 		return
 	}
-	r.sum()
+	r.updateChecksum()
 	want := r.crc
-	if is := r.uint64(); r.err == nil && is != 0 && is != want {
-		r.fail("the file is damaged: its checksum is %x, that of its bytes %x", is, want)
+	if got := r.uint64(); r.err == nil && got != 0 && got != want {
+		r.fail("the file is damaged: its checksum is %x, that of its bytes %x", got, want)
 	}
 }
 
@@ -227,8 +227,8 @@ func (r *reader) entry(kind byte) {
 	switch {
 	case r.Config.LFU:
 		r.Clock = keyspace.FrequencyClock(r.Now, keyspace.NewFrequency)
-		if r.often >= 0 {
-			r.Clock = keyspace.FrequencyClock(r.Now, uint8(r.often))
+		if r.frequency >= 0 {
+			r.Clock = keyspace.FrequencyClock(r.Now, uint8(r.frequency))
 		}
 	default:
 		r.Clock = keyspace.IdleClock(r.Now, max(r.idle, 0))
@@ -239,50 +239,50 @@ func (r *reader) entry(kind byte) {
 	switch empty := r.value(kind); {
 	case empty:
 		r.Empty++
-	case r.over():
+	case r.expired():
 		r.ops = r.ops[:r.from]
 		r.Expired++
 	default:
 		r.Keys++
 		r.Memory[r.shard] += int64(len(r.key)) + tableOverhead + r.budget.stored
 	}
-	if r.batches[r.shard] = r.ops; len(r.ops) >= batch {
-		r.take(r.shard)
+	if r.batches[r.shard] = r.ops; len(r.ops) >= batchBytes {
+		r.flushShard(r.shard)
 	}
-	r.trim()
+	r.releaseBuffers()
 	if r.err == nil {
-		r.forget()
+		r.resetKey()
 	}
 }
 
 // over tells whether the present key has expired.
-func (r *reader) over() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
+func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
 
 // takeFull gives the operations so far of a large value away.
-func (r *reader) takeFull() {
+func (r *reader) flushPartial() {
 	switch {
-	case r.over():
+	case r.expired():
 		r.ops = r.ops[:r.from]
-	case len(r.ops) >= batch:
+	case len(r.ops) >= batchBytes:
 		r.batches[r.shard] = r.ops
-		r.take(r.shard)
+		r.flushShard(r.shard)
 		r.ops, r.from = r.AppendMore(r.batches[r.shard], r.kind, r.cfg.ListMaxSize), 0
 	}
 }
 
 // take gives a shard's operations away.
-func (r *reader) take(shard int) {
+func (r *reader) flushShard(shard int) {
 	ops := r.batches[shard]
 	if r.err != nil || len(ops) == 0 {
 		return
 	}
 	if r.Progress != nil {
-		r.Progress(r.Keys - r.told)
-		r.told = r.Keys
+		r.Progress(r.Keys - r.reported)
+		r.reported = r.Keys
 	}
-	next, err := r.Take(shard, ops)
+	next, err := r.Emit(shard, ops)
 	if err != nil {
-		r.fail("%w", takeError{err})
+		r.fail("%w", emitError{err})
 	}
 	r.batches[shard] = next[:0]
 }

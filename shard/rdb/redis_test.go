@@ -97,7 +97,7 @@ func TestRedisReadsOurFiles(t *testing.T) {
 	h.Now = time.Now().UnixMilli()
 	fill(h)
 	deliver(h)
-	for _, e := range []*rdb.Encoder{{}, {Plain: true, Access: true}} {
+	for _, e := range []*rdb.Encoder{{}, {NoCompression: true, Access: true}} {
 		file := save(t, h.Engine.KS, e, 10000)
 		c, dir := startRedis(t, file)
 		all, _, err := load(saved(t, c, dir), h.Now, h.Config)

@@ -10,9 +10,9 @@ import (
 
 // The forms of a sequence. Redis 7 writes listpacks, before it had ziplists, and long ago zipmaps.
 const (
-	inListpack = iota
-	inZiplist
-	inZipmap
+	formListpack = iota
+	formZiplist
+	formZipmap
 )
 
 // sequence is the texts of a small collection. Its next text and the one before are valid together.
@@ -24,44 +24,44 @@ type sequence struct {
 	odd    int
 	digits [2][num.MaxIntLen]byte
 
-	n      int // texts so far
-	before int // bytes of the last entry of a ziplist
-	at     int // where it begins
+	n       int // texts so far
+	prevLen int // bytes of the last entry of a ziplist
+	at      int // where it begins
 }
 
 // heads are how many bytes stand before the texts.
-var heads = [...]int{inListpack: listpack.Start, inZiplist: 10, inZipmap: 1}
+var headerSizes = [...]int{formListpack: listpack.Start, formZiplist: 10, formZipmap: 1}
 
 // terminator ends every form.
 const terminator = 0xFF
 
 // sequenceOf reads the texts of b, which may be malformed.
-func sequenceOf(form byte, b []byte) *sequence {
+func newSequence(form byte, b []byte) *sequence {
 	s := &sequence{form: form}
-	s.bad = len(b) <= heads[form] || b[len(b)-1] != terminator
+	s.bad = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
 	switch {
 	case s.bad:
-	case form == inListpack:
+	case form == formListpack:
 		s.bad = !listpack.Valid(b)
-	case form == inZiplist:
+	case form == formZiplist:
 		s.bad = binary.LittleEndian.Uint32(b) != uint32(len(b))
 	}
 	if !s.bad {
-		s.head, s.rest, s.at = b[:heads[form]], b[heads[form]:len(b)-1], heads[form]
+		s.head, s.rest, s.at = b[:headerSizes[form]], b[headerSizes[form]:len(b)-1], headerSizes[form]
 	}
 	return s
 }
 
 // whole tells, after the last text, whether there were as many as the sequence says of itself.
-func (s *sequence) whole() bool {
+func (s *sequence) complete() bool {
 	switch {
 	case s.bad:
 		return false
-	case s.form == inZiplist:
+	case s.form == formZiplist:
 		count := int(binary.LittleEndian.Uint16(s.head[8:]))
 		return int(binary.LittleEndian.Uint32(s.head[4:])) == s.at && (count == s.n || count == math.MaxUint16)
-	case s.form == inZipmap:
-		return s.n%2 == 0 && (int(s.head[0]) == s.n/2 || s.head[0] >= longBefore)
+	case s.form == formZipmap:
+		return s.n%2 == 0 && (int(s.head[0]) == s.n/2 || s.head[0] >= longLength)
 	}
 	return true
 }
@@ -74,20 +74,20 @@ func (s *sequence) next() (text []byte, ok bool) {
 	s.odd = 1 - s.odd
 	s.n++
 	switch s.form {
-	case inListpack:
+	case formListpack:
 		v := listpack.ValueAt(s.rest)
 		s.rest = s.rest[listpack.SizeAt(s.rest):]
 		if v.IsInt() {
 			return s.integer(v.Int), true
 		}
 		return v.Str, true
-	case inZiplist:
+	case formZiplist:
 		left := len(s.rest)
-		s.at += s.before
-		text = s.zipped()
-		s.before = left - len(s.rest)
+		s.at += s.prevLen
+		text = s.ziplistEntry()
+		s.prevLen = left - len(s.rest)
 	default:
-		text = s.mapped()
+		text = s.zipmapEntry()
 	}
 	return text, !s.bad
 }
@@ -116,15 +116,15 @@ const (
 )
 
 // longBefore stands before a length of four bytes, in ziplists that of the entry before, in zipmaps the next.
-const longBefore = 254
+const longLength = 254
 
 // zipped reads an entry of a ziplist: the length of the one before it, then kind and length, then the text.
-func (s *sequence) zipped() []byte {
-	before := int(s.cut(1)[0])
-	if before == longBefore {
-		before = int(binary.LittleEndian.Uint32(s.cut(4)))
+func (s *sequence) ziplistEntry() []byte {
+	prevLen := int(s.cut(1)[0])
+	if prevLen == longLength {
+		prevLen = int(binary.LittleEndian.Uint32(s.cut(4)))
 	}
-	s.bad = s.bad || before != s.before
+	s.bad = s.bad || prevLen != s.prevLen
 	switch b := s.cut(1)[0]; {
 	case s.bad:
 		return nil
@@ -154,12 +154,12 @@ func (s *sequence) zipped() []byte {
 
 // mapped reads a text of a zipmap: every second one has a byte before it that tells how many unused bytes are
 // behind it.
-func (s *sequence) mapped() []byte {
+func (s *sequence) zipmapEntry() []byte {
 	n := uint64(s.cut(1)[0])
 	switch {
-	case n == longBefore:
+	case n == longLength:
 		n = uint64(binary.LittleEndian.Uint32(s.cut(4)))
-	case n > longBefore:
+	case n > longLength:
 		s.bad = true
 	}
 	if s.odd == 1 {

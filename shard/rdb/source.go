@@ -16,57 +16,57 @@ const (
 	// maxText is the length of the longest text that is taken: more than Redis allows.
 	maxText = 1 << 30
 	// keptText is how much memory for texts is kept.
-	keptText = 1 << 20
+	maxRetainedBuffer = 1 << 20
 )
 
-var errEnds = errors.New("it ends too early")
+var errTruncated = errors.New("it ends too early")
 
 // source is what is read: a file, or a payload in memory. After an error err is set, and all that follows
 // is empty. Texts are valid until the next one is read.
 type source struct {
-	in     io.Reader // nil: nothing follows buf
-	buf    []byte
-	at     int   // the next byte of buf
-	passed int64 // how many bytes were before buf
-	crc    uint64
-	summed int // up to where buf is in crc
-	err    error
-	budget budget
+	in          io.Reader // nil: nothing follows buf
+	buf         []byte
+	at          int   // the next byte of buf
+	base        int64 // how many bytes were before buf
+	crc         uint64
+	checksummed int // up to where buf is in crc
+	err         error
+	budget      budget
 
-	digits [num.MaxIntLen]byte
-	long   []byte // a text that was longer than buf
-	plain  []byte // one that was compressed
+	digits    [num.MaxIntLen]byte
+	longBuf   []byte // a text that was longer than buf
+	expandBuf []byte // one that was compressed
 }
 
 // offset returns where the next byte is.
-func (s *source) offset() int64 { return s.passed + int64(s.at) }
+func (s *source) offset() int64 { return s.base + int64(s.at) }
 
 func (s *source) fail(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf(format, args...)
-		s.passed = s.offset()
-		s.in, s.buf, s.at, s.summed = nil, nil, 0, 0
+		s.base = s.offset()
+		s.in, s.buf, s.at, s.checksummed = nil, nil, 0, 0
 	}
 }
 
 // has tells whether n more bytes are in buf, which must have room for them.
-func (s *source) has(n int) bool { return len(s.buf)-s.at >= n || s.fill(n) }
+func (s *source) ensure(n int) bool { return len(s.buf)-s.at >= n || s.fill(n) }
 
 func (s *source) fill(n int) bool {
 	if s.in == nil {
-		s.fail("%w", errEnds)
+		s.fail("%w", errTruncated)
 		return false
 	}
-	s.sum()
-	s.passed += int64(s.at)
+	s.updateChecksum()
+	s.base += int64(s.at)
 	s.buf = s.buf[:copy(s.buf[:cap(s.buf)], s.buf[s.at:])]
-	s.at, s.summed = 0, 0
+	s.at, s.checksummed = 0, 0
 	got, err := io.ReadAtLeast(s.in, s.buf[len(s.buf):cap(s.buf)], n-len(s.buf))
 	s.buf = s.buf[:len(s.buf)+got]
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
 		s.at = len(s.buf)
-		s.fail("%w", errEnds)
+		s.fail("%w", errTruncated)
 	case err != nil:
 		s.fail("%w", err)
 	}
@@ -74,13 +74,13 @@ func (s *source) fill(n int) bool {
 }
 
 // sum adds what was read to crc.
-func (s *source) sum() {
-	s.crc = checksum(s.crc, s.buf[s.summed:s.at])
-	s.summed = s.at
+func (s *source) updateChecksum() {
+	s.crc = checksum(s.crc, s.buf[s.checksummed:s.at])
+	s.checksummed = s.at
 }
 
 func (s *source) byte() byte {
-	if !s.has(1) {
+	if !s.ensure(1) {
 		return 0
 	}
 	s.at++
@@ -89,7 +89,7 @@ func (s *source) byte() byte {
 
 // bytes returns the next n bytes, at most 8 of them.
 func (s *source) bytes(n int) []byte {
-	if !s.has(n) {
+	if !s.ensure(n) {
 		return make([]byte, n)
 	}
 	s.at += n
@@ -99,7 +99,7 @@ func (s *source) bytes(n int) []byte {
 func (s *source) uint64() uint64 { return binary.LittleEndian.Uint64(s.bytes(8)) }
 
 // head reads a length, or with special how a text is written instead.
-func (s *source) head() (n uint64, special bool) {
+func (s *source) lengthOrEncoding() (n uint64, special bool) {
 	switch b := s.byte(); {
 	case b&lengthMask == length6:
 		return uint64(b), false
@@ -119,7 +119,7 @@ func (s *source) head() (n uint64, special bool) {
 
 // length reads a length or a number.
 func (s *source) length() uint64 {
-	n, special := s.head()
+	n, special := s.lengthOrEncoding()
 	if special {
 		s.fail("a text where a number belongs")
 		return 0
@@ -130,13 +130,13 @@ func (s *source) length() uint64 {
 // textLength reads the length of a text.
 func (s *source) textLength() int {
 	n := s.length()
-	if !s.fits(n) {
+	if !s.checkLength(n) {
 		return 0
 	}
 	return int(n)
 }
 
-func (s *source) fits(n uint64) bool {
+func (s *source) checkLength(n uint64) bool {
 	if n > maxText {
 		s.fail("a text of %d bytes, more than %d", n, maxText)
 	}
@@ -145,9 +145,9 @@ func (s *source) fits(n uint64) bool {
 
 // text reads a text.
 func (s *source) text() []byte {
-	n, special := s.head()
+	n, special := s.lengthOrEncoding()
 	if !special {
-		if !s.fits(n) {
+		if !s.checkLength(n) {
 			return nil
 		}
 		return s.raw(int(n))
@@ -167,46 +167,46 @@ func (s *source) text() []byte {
 }
 
 func (s *source) compressed() []byte {
-	short, n := s.textLength(), s.textLength()
-	if n > short*lzfGrowth {
-		s.fail("%d bytes cannot be %d bytes compressed", n, short)
+	compressedLen, n := s.textLength(), s.textLength()
+	if n > compressedLen*lzfGrowth {
+		s.fail("%d bytes cannot be %d bytes compressed", n, compressedLen)
 		return nil
 	}
-	packed := s.raw(short)
-	if !s.affords(n) {
+	packed := s.raw(compressedLen)
+	if !s.canAfford(n) {
 		return nil
 	}
 	var ok bool
-	if s.plain, ok = expand(slices.Grow(s.plain[:0], n), packed, n); !ok {
+	if s.expandBuf, ok = decompress(slices.Grow(s.expandBuf[:0], n), packed, n); !ok {
 		s.fail("a compressed text is damaged")
 	}
-	return s.plain
+	return s.expandBuf
 }
 
 // raw reads n bytes. Memory is taken for what has arrived only.
 func (s *source) raw(n int) []byte {
 	if n <= len(s.buf)-s.at || s.in != nil && n <= cap(s.buf) {
-		if !s.has(n) {
+		if !s.ensure(n) {
 			return nil
 		}
 		s.at += n
 		return s.buf[s.at-n : s.at : s.at]
 	}
-	s.long = s.long[:0]
-	for len(s.long) < n && s.has(1) {
-		part := s.buf[s.at:min(len(s.buf), s.at+n-len(s.long))]
-		s.long = append(s.long, part...)
+	s.longBuf = s.longBuf[:0]
+	for len(s.longBuf) < n && s.ensure(1) {
+		part := s.buf[s.at:min(len(s.buf), s.at+n-len(s.longBuf))]
+		s.longBuf = append(s.longBuf, part...)
 		s.at += len(part)
 	}
-	return s.long
+	return s.longBuf
 }
 
 // trim gives back the memory of very long texts.
-func (s *source) trim() {
-	if cap(s.long) > keptText {
-		s.long = nil
+func (s *source) releaseBuffers() {
+	if cap(s.longBuf) > maxRetainedBuffer {
+		s.longBuf = nil
 	}
-	if cap(s.plain) > keptText {
-		s.plain = nil
+	if cap(s.expandBuf) > maxRetainedBuffer {
+		s.expandBuf = nil
 	}
 }

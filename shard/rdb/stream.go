@@ -16,8 +16,8 @@ import (
 // first entry had and their names, and 0; then entries: flags, ID less the node's, the number of fields, names and
 // values, and how many elements the entry has. Names and their number are missing where they are those of the head.
 const (
-	entryDeleted = 1
-	entrySame    = 2
+	entryDeleted    = 1
+	entrySameFields = 2
 )
 
 const idBytes = 16
@@ -57,16 +57,16 @@ func (e *Encoder) streamNode(dst []byte, s *stream.Stream, i int) []byte {
 	p = p.AppendInt(0)
 	for i := range entries {
 		en := &entries[i]
-		flags, size := int64(entrySame), int64(en.Fields+3)
-		if !en.Same() {
+		flags, size := int64(entrySameFields), int64(en.Fields+3)
+		if !en.SameFields() {
 			flags, size = 0, int64(2*en.Fields+4)
 		}
 		p = p.AppendInt(flags).AppendInt(int64(en.ID.Ms - base.Ms)).AppendInt(int64(en.ID.Seq - base.Seq))
-		if !en.Same() {
+		if !en.SameFields() {
 			p = p.AppendInt(int64(en.Fields))
 		}
 		en.Each(func(name, val []byte) {
-			if !en.Same() {
+			if !en.SameFields() {
 				p = p.Append(name)
 			}
 			p = p.Append(val)
@@ -78,10 +78,10 @@ func (e *Encoder) streamNode(dst []byte, s *stream.Stream, i int) []byte {
 }
 
 // streamEnd appends what stands behind the nodes.
-func (e *Encoder) streamEnd(dst []byte, s *stream.Stream) []byte {
-	of := s.State()
-	w := groupWriter{e: e, dst: appendNumbers(dst, uint64(of.Entries), of.Last.Ms, of.Last.Seq,
-		of.First.Ms, of.First.Seq, of.Deleted.Ms, of.Deleted.Seq, uint64(of.Added))}
+func (e *Encoder) streamTrailer(dst []byte, s *stream.Stream) []byte {
+	state := s.State()
+	w := groupWriter{e: e, dst: appendNumbers(dst, uint64(state.Entries), state.Last.Ms, state.Last.Seq,
+		state.First.Ms, state.First.Seq, state.Deleted.Ms, state.Deleted.Seq, uint64(state.Added))}
 	s.VisitGroups(&w)
 	return w.dst
 }
@@ -92,7 +92,7 @@ type groupWriter struct {
 	dst []byte
 }
 
-var _ stream.Groups = (*groupWriter)(nil)
+var _ stream.GroupVisitor = (*groupWriter)(nil)
 
 func (w *groupWriter) Count(groups int) { w.dst = appendNumbers(w.dst, uint64(groups)) }
 
@@ -111,7 +111,7 @@ func (w *groupWriter) Consumer(name string, seen int64, pending int) {
 	w.dst = appendNumbers(w.dst, uint64(pending))
 }
 
-func (w *groupWriter) Owned(id stream.ID) { w.dst = appendID(w.dst, id) }
+func (w *groupWriter) ConsumerPending(id stream.ID) { w.dst = appendID(w.dst, id) }
 
 // streamReader reads a stream.
 type streamReader struct {
@@ -137,12 +137,12 @@ func (d *decoder) stream(kind byte) {
 			return
 		}
 		base := idOf(key)
-		r.node(base, sequenceOf(inListpack, d.text()))
+		r.node(base, newSequence(formListpack, d.text()))
 	}
-	of := r.state(kind)
+	state := r.state(kind)
 	groups := map[string]bool{}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
-		r.group(kind, &of, r.uniqueName("group", groups))
+		r.group(kind, &state, r.uniqueName("group", groups))
 	}
 	if kind >= typeStream4 {
 		r.producers()
@@ -154,7 +154,7 @@ func (r *streamReader) producers() {
 	r.length() // how long an idempotency key is kept
 	r.length() // how many of them are kept
 	if r.length() > 0 {
-		r.fail("a stream with idempotent producers (XADD IDMP), which %w", ErrNotThere)
+		r.fail("a stream with idempotent producers (XADD IDMP), which %w", ErrUnsupported)
 	}
 	r.length() // how many idempotent entries were added
 	r.length() // how many duplicates were refused
@@ -204,7 +204,7 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 	for !s.bad && len(s.rest) > 0 && r.err == nil {
 		flags := s.number()
 		id := stream.ID{Ms: base.Ms + uint64(s.number()), Seq: base.Seq + uint64(s.number())}
-		fields, stored := r.entry(s, flags&entrySame != 0)
+		fields, stored := r.entry(s, flags&entrySameFields != 0)
 		s.number() // the number of elements of the entry, for reading backwards
 		if flags&entryDeleted != 0 {
 			deleted--
@@ -235,7 +235,7 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 // fieldCount reads a number of fields. The node must be able to hold them, and so must the budget.
 func (s items) fieldCount(r *streamReader) int {
 	n := s.number()
-	if s.bad = s.bad || n < 0 || n > int64(len(s.rest)) || !r.affords(int(n)*fieldOverhead); s.bad {
+	if s.bad = s.bad || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.bad {
 		return 0
 	}
 	return int(n)
@@ -273,18 +273,18 @@ func (r *streamReader) entry(s items, same bool) (fields, stored int) {
 
 func (r *streamReader) id() stream.ID { return stream.ID{Ms: r.length(), Seq: r.length()} }
 
-func (r *streamReader) state(kind byte) (of stream.State) {
+func (r *streamReader) state(kind byte) (state stream.State) {
 	entries := r.length()
-	of.Entries, of.Last, of.Added = r.n, r.id(), int64(r.n)
+	state.Entries, state.Last, state.Added = r.n, r.id(), int64(r.n)
 	if kind != typeStream {
 		r.id() // the first
-		of.Deleted, of.Added = r.id(), int64(r.length())
+		state.Deleted, state.Added = r.id(), int64(r.length())
 	}
-	if entries != uint64(r.n) || of.Added < int64(r.n) || r.n > 0 && of.Last.Compare(r.last) < 0 {
+	if entries != uint64(r.n) || state.Added < int64(r.n) || r.n > 0 && state.Last.Compare(r.last) < 0 {
 		r.fail("a stream has other entries than it says")
 	}
-	r.part(r.build.State(&of))
-	return of
+	r.part(r.build.State(&state))
+	return state
 }
 
 // delivery is how a pending entry was delivered.
@@ -298,10 +298,10 @@ func (r *streamReader) rawID() stream.ID {
 }
 
 // estimate returns how many entries a group has read whose last was this, as far as that can be told; -1: it cannot.
-func (r *streamReader) estimate(last stream.ID, of *stream.State) int64 {
+func (r *streamReader) estimateEntriesRead(last stream.ID, state *stream.State) int64 {
 	switch {
-	case last == of.Last:
-		return of.Added
+	case last == state.Last:
+		return state.Added
 	case last.Compare(r.first) < 0:
 		return 0
 	case last == r.first:
@@ -310,9 +310,9 @@ func (r *streamReader) estimate(last stream.ID, of *stream.State) int64 {
 	return -1
 }
 
-func (r *streamReader) group(kind byte, of *stream.State, name string) {
+func (r *streamReader) group(kind byte, state *stream.State, name string) {
 	last := r.id()
-	read := r.estimate(last, of)
+	read := r.estimateEntriesRead(last, state)
 	if kind != typeStream {
 		read = int64(r.length())
 	}
@@ -320,11 +320,11 @@ func (r *streamReader) group(kind byte, of *stream.State, name string) {
 	pending := map[stream.ID]delivery{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
 		id := r.rawID()
-		if _, twice := pending[id]; twice {
+		if _, duplicate := pending[id]; duplicate {
 			r.fail("an entry is pending twice")
 		}
 		pending[id] = delivery{int64(r.uint64()), int64(min(r.length(), math.MaxInt64))}
-		r.affords(len(pending) * partOverhead)
+		r.canAfford(len(pending) * partOverhead)
 	}
 	consumers := map[string]bool{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
@@ -336,8 +336,8 @@ func (r *streamReader) group(kind byte, of *stream.State, name string) {
 		r.part(r.build.Consumer(name, seen))
 		for n := r.length(); n > 0 && r.err == nil; n-- {
 			id := r.rawID()
-			d, there := pending[id]
-			if !there {
+			d, exists := pending[id]
+			if !exists {
 				r.fail("a consumer has an entry that is not pending, or another's")
 				return
 			}
@@ -346,7 +346,7 @@ func (r *streamReader) group(kind byte, of *stream.State, name string) {
 		}
 	}
 	if kind >= typeStream5 && r.length() > 0 {
-		r.fail("a stream with entries that XNACK has released, which %w", ErrNotThere)
+		r.fail("a stream with entries that XNACK has released, which %w", ErrUnsupported)
 	}
 	if len(pending) > 0 {
 		r.fail("an entry is pending for no consumer")

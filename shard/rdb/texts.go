@@ -25,10 +25,10 @@ const (
 	maxShortInt = 11
 	// leastCompressed is from which length on texts are compressed, and spared how much shorter they
 	// must get, both as in Redis.
-	leastCompressed = 21
-	spared          = 4
+	minCompressed = 21
+	minSavings    = 4
 	// mostCompressed is up to which length they are: more would take long at once.
-	mostCompressed = 1 << 20
+	maxCompressed = 1 << 20
 )
 
 // text appends a text, as an integer or compressed where that is shorter.
@@ -38,11 +38,11 @@ func (e *Encoder) text(dst, b []byte) []byte {
 			return e.integer(dst, n)
 		}
 	}
-	if !e.Plain && len(b) >= leastCompressed && len(b) <= mostCompressed {
-		if short := e.lzf.append(e.short[:0], b, spared); short != nil {
-			e.short = short
-			dst = appendLength(append(dst, special|textLZF), uint64(len(short)))
-			return append(appendLength(dst, uint64(len(b))), short...)
+	if !e.NoCompression && len(b) >= minCompressed && len(b) <= maxCompressed {
+		if compressed := e.lzf.append(e.compressBuf[:0], b, minSavings); compressed != nil {
+			e.compressBuf = compressed
+			dst = appendLength(append(dst, special|textLZF), uint64(len(compressed)))
+			return append(appendLength(dst, uint64(len(b))), compressed...)
 		}
 	}
 	return append(appendLength(dst, uint64(len(b))), b...)

@@ -9,7 +9,7 @@ import (
 // decoder reads values.
 type decoder struct {
 	source
-	output
+	valueBuilder
 	name   []byte // of an element
 	valkey bool   // the input has a version of Valkey, which numbers its newer types differently
 }
@@ -22,10 +22,10 @@ var kinds = map[byte]struct {
 	typeList: {kind: keyspace.List}, typeSet: {kind: keyspace.Set}, typeHash: {kind: keyspace.Hash},
 	typeOldSortedSet: {kind: keyspace.SortedSet}, typeSortedSet: {kind: keyspace.SortedSet},
 
-	typeHashZipmap: {keyspace.Hash, inZipmap}, typeHashZiplist: {keyspace.Hash, inZiplist}, typeHashListpack: {keyspace.Hash, inListpack},
-	typeListZiplist: {keyspace.List, inZiplist}, typeListZiplists: {keyspace.List, inZiplist}, typeListNodes: {keyspace.List, inListpack},
-	typeZSetZiplist: {keyspace.SortedSet, inZiplist}, typeZSetListpack: {keyspace.SortedSet, inListpack},
-	typeSetIntset: {kind: keyspace.Set}, typeSetListpack: {keyspace.Set, inListpack},
+	typeHashZipmap: {keyspace.Hash, formZipmap}, typeHashZiplist: {keyspace.Hash, formZiplist}, typeHashListpack: {keyspace.Hash, formListpack},
+	typeListZiplist: {keyspace.List, formZiplist}, typeListZiplists: {keyspace.List, formZiplist}, typeListNodes: {keyspace.List, formListpack},
+	typeZSetZiplist: {keyspace.SortedSet, formZiplist}, typeZSetListpack: {keyspace.SortedSet, formListpack},
+	typeSetIntset: {kind: keyspace.Set}, typeSetListpack: {keyspace.Set, formListpack},
 }
 
 // value reads a value of the given type. empty tells that it is a collection without elements.
@@ -41,26 +41,26 @@ func (d *decoder) value(kind byte) (empty bool) {
 		d.stream(kind)
 		return false
 	}
-	of, there := kinds[kind]
+	info, exists := kinds[kind]
 	withExpiry := kind == typeOldHashTTL || !d.valkey && kind >= typeOldHashPackTTL && kind <= typeHashPackTTL
 	if withExpiry {
-		of.kind = keyspace.Hash
-	} else if !there {
-		d.refuse(kind)
+		info.kind = keyspace.Hash
+	} else if !exists {
+		d.failUnsupported(kind)
 		return false
 	}
-	d.begin(of.kind)
+	d.begin(info.kind)
 	switch kind {
 	case typeList, typeSet, typeHash, typeOldSortedSet, typeSortedSet:
 		d.elements(kind)
 	case typeListZiplists, typeListNodes:
-		d.nodes(kind, of.form)
+		d.nodes(kind, info.form)
 	case typeOldHashTTL, typeOldHashPackTTL, typeHashTTL, typeHashPackTTL:
 		d.hashWithExpiry(kind)
 	case typeSetIntset:
 		d.integers()
 	default:
-		d.sequence(sequenceOf(of.form, d.text()))
+		d.sequence(newSequence(info.form, d.text()))
 	}
 	if d.err != nil || d.n == 0 {
 		return d.err == nil
@@ -77,12 +77,12 @@ func (d *decoder) check(err error) {
 }
 
 // refuse names a type of value that cannot be read.
-func (d *decoder) refuse(kind byte) {
+func (d *decoder) failUnsupported(kind byte) {
 	switch {
 	case kind == typeOldModule || kind == typeModule:
-		d.fail("a value of the module %s, which %w", moduleName(d.length()), ErrNotThere)
+		d.fail("a value of the module %s, which %w", moduleName(d.length()), ErrUnsupported)
 	case !d.valkey && kind == typeArray:
-		d.fail("an array, which %w", ErrNotThere)
+		d.fail("an array, which %w", ErrUnsupported)
 	default:
 		d.fail("a value of the unknown type %d", kind)
 	}
@@ -122,7 +122,7 @@ func (d *decoder) elements(kind byte) {
 func (d *decoder) hashWithExpiry(kind byte) {
 	add := func(value []byte, expires bool) {
 		if expires {
-			d.fail("a hash whose fields expire, which %w", ErrNotThere)
+			d.fail("a hash whose fields expire, which %w", ErrUnsupported)
 		} else if d.err == nil {
 			d.addElement(d.name, value)
 		}
@@ -141,7 +141,7 @@ func (d *decoder) hashWithExpiry(kind byte) {
 		}
 		return
 	}
-	s := sequenceOf(inListpack, d.text())
+	s := newSequence(formListpack, d.text())
 	for name, ok := s.next(); ok && d.err == nil; name, ok = s.next() {
 		d.name = append(d.name[:0], name...)
 		value, _ = s.next()
@@ -150,16 +150,16 @@ func (d *decoder) hashWithExpiry(kind byte) {
 			add(value, string(expiry) != "0")
 		}
 	}
-	if !s.whole() {
+	if !s.complete() {
 		d.fail("a small %v is damaged", d.kind)
 	}
 }
 
 // Lengths of old scores that are no numbers.
 const (
-	oldNaN      = 253
-	oldInfinity = 254
-	oldNegative = 255
+	oldNaN         = 253
+	oldInfinity    = 254
+	oldNegInfinity = 255
 )
 
 // oldScore reads a score that is written as text.
@@ -169,12 +169,12 @@ func (d *decoder) oldScore() []byte {
 	case oldNaN:
 	case oldInfinity:
 		text = []byte("inf")
-	case oldNegative:
+	case oldNegInfinity:
 		text = []byte("-inf")
 	default:
 		text = d.raw(int(n))
 	}
-	val, err := d.doubleOf(text)
+	val, err := d.parseScore(text)
 	d.check(err)
 	return val
 }
@@ -189,7 +189,7 @@ func (d *decoder) nodes(kind, form byte) {
 		switch text := d.text(); {
 		case d.err != nil:
 		case container == nodePacked:
-			d.sequence(sequenceOf(form, text))
+			d.sequence(newSequence(form, text))
 		case container == nodePlain && len(text) > 0:
 			d.addElement(text, nil)
 		default:
@@ -210,14 +210,14 @@ func (d *decoder) sequence(s *sequence) {
 		}
 		if d.kind == keyspace.SortedSet {
 			var err error
-			if val, err = d.doubleOf(val); err != nil {
+			if val, err = d.parseScore(val); err != nil {
 				d.check(err)
 				return
 			}
 		}
 		d.addElement(name, val)
 	}
-	if d.err == nil && !s.whole() {
+	if d.err == nil && !s.complete() {
 		d.fail("a small %v is damaged", d.kind)
 	}
 }

@@ -85,7 +85,7 @@ func (d *Data) charge(l *ledger, granularity int64) {
 	now := usage{data: d.KS.Arena.Footprint()}
 	if d.inTransit {
 		now = usage{transit: now.data}
-	} else if d.KS.Garbage() {
+	} else if d.KS.HasGarbage() {
 		now.freeing = 1
 	}
 	change := now.minus(d.charged)

@@ -14,21 +14,21 @@ func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 
 // Inherit does to the copy what the log's owner does when it takes over from the process of, whose log has come to from. It gets
 // the shards in epochs, under those, and the sagas. The rest of from is freed. position is how far the log is.
-func (r *Replay) ApplyPromotion(from *State, of uint64, epochs map[int]uint64, position uint64) {
+func (r *Replay) ApplyPromotion(from *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // the order has no effect
 		if s, ok := from.Shards[n]; ok {
 			d := adopt(s.KS, r.makers)
-			r.Fill(n, d, 0, nil) // which weighs it
-			r.Put(n, d, epoch, 0)
+			r.ApplySnapshot(n, d, 0, nil) // which weighs it
+			r.Install(n, d, epoch, 0)
 			delete(from.Shards, n)
 		}
 	}
 	for _, p := range from.Prepared {
-		p.Of, p.Position = cmp.Or(p.Of, of), max(position, 1)
+		p.InheritedFrom, p.Position = cmp.Or(p.InheritedFrom, failedIncarnation), max(position, 1)
 		r.addPrepared(p)
 	}
 	for _, o := range from.Outcomes {
-		o.Of, o.Position = cmp.Or(o.Of, of), position
+		o.InheritedFrom, o.Position = cmp.Or(o.InheritedFrom, failedIncarnation), position
 		r.outcomes = append(r.outcomes, o)
 	}
 	from.Close()
@@ -37,9 +37,9 @@ func (r *Replay) ApplyPromotion(from *State, of uint64, epochs map[int]uint64, p
 // Handed does to a shard what Take has done, but keeps its data as that of one which was given away.
 func (r *Replay) MarkHandedOff(n int) {
 	if s := r.shards[n]; s != nil && s.data != nil {
-		r.drop(n, &s.parted)
+		r.drop(n, &s.handedOff)
 		r.setInTransit(n, s.data, true)
-		s.parted, s.data, s.missing = s.data, nil, true
+		s.handedOff, s.data, s.missing = s.data, nil, true
 	}
 }
 
@@ -51,7 +51,7 @@ func (r *Replay) Peek(n int) Shard {
 	case s.data != nil:
 		return Shard{Epoch: s.epoch}
 	default:
-		return Shard{Move: s.arrived}
+		return Shard{Move: s.finishedMove}
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *Replay) EncodeSagas() (records []byte) {
 	}
 	for _, p := range r.prepared {
 		if p.Position != 0 {
-			records = changelog.AppendSaga(records, changelog.Prepared, p.Saga, p.About, p.Parts)
+			records = changelog.AppendSaga(records, changelog.Prepared, p.Saga, p.Metadata, p.Parts)
 		}
 	}
 	return records
@@ -75,13 +75,13 @@ func (r *Replay) EncodeSagas() (records []byte) {
 
 // SetSagas replaces what r knows of sagas by what Sagas has returned. position is how far the log is.
 func (r *Replay) RestoreSagas(records []byte, position uint64) error {
-	r.prepared, r.outcomes, r.gone = nil, nil, 0
+	r.prepared, r.outcomes, r.tombstones = nil, nil, 0
 	clear(r.sagas)
 	return changelog.Each(records, func(rec *changelog.Record) error {
 		if rec.Kind == changelog.Prepared {
 			return r.prepare(rec, max(position, 1))
 		}
-		return r.conclude(rec, position)
+		return r.applyOutcome(rec, position)
 	})
 }
 

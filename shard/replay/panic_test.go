@@ -11,7 +11,7 @@ import (
 func TestPanicFailsTheReplay(t *testing.T) {
 	r := replay.New(nil, true)
 	r.Do(0, func() { panic("a defect") })
-	if _, err := r.End(); err == nil || !strings.Contains(err.Error(), "a defect") {
+	if _, err := r.Finish(); err == nil || !strings.Contains(err.Error(), "a defect") {
 		t.Errorf("got error %v", err)
 	}
 }

@@ -17,29 +17,29 @@ type Replay struct {
 	makers  *keyspace.Makers
 	partial bool
 	// Former returns what a shard had that this node has had last under an epoch, nil: this node does not have that. It may wait.
-	Former func(n int, epoch uint64) *keyspace.Keyspace
+	PromotedData func(n int, epoch uint64) *keyspace.Keyspace
 	// Parted makes End return State.Parted.
-	Parted   bool
-	workers  workers
-	closed   bool
-	shards   map[int]*shard
-	prepared []Prepared
-	sagas    map[changelog.Saga]int // index in prepared
-	outcomes []Outcome
-	gone     int // zero values in prepared
-	spares   spares
+	KeepHandedOff bool
+	workers       workers
+	closed        bool
+	shards        map[int]*shard
+	prepared      []Prepared
+	sagas         map[changelog.Saga]int // index in prepared
+	outcomes      []Outcome
+	tombstones    int // zero values in prepared
+	spares        copyPool
 }
 
 // shard is the copy of a shard.
 type shard struct {
-	data     *Data // nil: the node does not have the shard, or the log not its data
-	epoch    uint64
-	position uint64 // what the log has up to there is in data
-	missing  bool   // the node has the shard, and its data is still to come, see Put
-	lacks    bool   // the log has changes of it without its data, which is an error unless the shard leaves
-	parted   *Data  // what the shard had when it was closed, see Take
-	arriving *Data  // of the last move, nil: there is none
-	arrived  uint64 // the number of that, 0: it is not complete
+	data               *Data // nil: the node does not have the shard, or the log not its data
+	epoch              uint64
+	position           uint64 // what the log has up to there is in data
+	missing            bool   // the node has the shard, and its data is still to come, see Put
+	changesWithoutData bool   // the log has changes of it without its data, which is an error unless the shard leaves
+	handedOff          *Data  // what the shard had when it was closed, see Take
+	arriving           *Data  // of the last move, nil: there is none
+	finishedMove       uint64 // the number of that, 0: it is not complete
 }
 
 // New begins a replay. Close or End must follow. partial tells that the log has begun before the first record: then
@@ -52,15 +52,15 @@ func New(makers *keyspace.Makers, partial bool) *Replay {
 
 // Put brings a copy of a shard, under an epoch, which is exact at a position of the log. What is known of the shard so
 // far is forgotten.
-func (r *Replay) Put(n int, d *Data, epoch, position uint64) {
+func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 	s := r.shard(n)
 	r.drop(n, &s.data)
-	r.drop(n, &s.parted)
+	r.drop(n, &s.handedOff)
 	s.data, s.epoch, s.position, s.missing = d, epoch, position, false
 }
 
 // Fill carries out operations on data that Put will bring. Its shard's number is n.
-func (r *Replay) Fill(n int, d *Data, time int64, ops []byte) {
+func (r *Replay) ApplySnapshot(n int, d *Data, time int64, ops []byte) {
 	r.workers.send(n, change{to: d, time: time, ops: ops})
 }
 
@@ -78,7 +78,7 @@ func (r *Replay) shard(n int) *shard {
 }
 
 // Has returns the epochs of the shards that are there.
-func (r *Replay) Has() map[int]uint64 {
+func (r *Replay) Epochs() map[int]uint64 {
 	all := map[int]uint64{}
 	for n, s := range r.shards {
 		if s.data != nil {
@@ -109,14 +109,14 @@ func (r *Replay) Data(n int, epoch uint64) *Data {
 
 // Take returns the copy of a shard once everything that has come was carried out, and goes on without it. The log's owner has
 // given the shard away, and may have said so in the log. KS is nil if the copy is not there.
-func (r *Replay) Take(n int) (Shard, error) {
+func (r *Replay) Detach(n int) (Shard, error) {
 	s := r.shards[n]
-	if s == nil || s.data == nil && s.parted == nil {
+	if s == nil || s.data == nil && s.handedOff == nil {
 		return Shard{}, nil
 	}
 	data := s.data
 	if data == nil {
-		data, s.parted = s.parted, nil
+		data, s.handedOff = s.handedOff, nil
 	} else {
 		s.data, s.missing = nil, true // what its owner may still write is not needed
 	}
@@ -127,10 +127,10 @@ func (r *Replay) Take(n int) (Shard, error) {
 }
 
 // Part frees the copies of shards that the log's owner has given away under an epoch before the one that now returns.
-func (r *Replay) Part(now func(n int) (epoch uint64)) {
+func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	for n, s := range r.shards {
-		if s.parted != nil && s.epoch < now(n) {
-			r.drop(n, &s.parted)
+		if s.handedOff != nil && s.epoch < currentEpoch(n) {
+			r.drop(n, &s.handedOff)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (r *Replay) Close() {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	for _, s := range r.shards { // the order has no effect
-		for _, d := range []*Data{s.data, s.parted, s.arriving} {
+		for _, d := range []*Data{s.data, s.handedOff, s.arriving} {
 			if d != nil {
 				d.KS.Close()
 			}
@@ -159,7 +159,7 @@ func (r *Replay) Close() {
 }
 
 // End waits until everything is carried out, and returns what has come of it. The Replay must not be used any more.
-func (r *Replay) End() (*State, error) {
+func (r *Replay) Finish() (*State, error) {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	if err := cmp.Or(r.workers.err(), r.checkComplete()); err != nil {
@@ -168,22 +168,22 @@ func (r *Replay) End() (*State, error) {
 		return nil, err
 	}
 	r.closed = true
-	r.tidy()
-	all := &State{Shards: map[int]Shard{}, Parted: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
+	r.compact()
+	all := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
 	for n, s := range r.shards {
-		if s.parted != nil && r.Parted {
-			s.parted.Finish()
-			all.Parted[n] = Shard{Epoch: s.epoch, KS: s.parted.KS}
-		} else if s.parted != nil {
-			s.parted.KS.Close()
+		if s.handedOff != nil && r.KeepHandedOff {
+			s.handedOff.Finish()
+			all.HandedOff[n] = Shard{Epoch: s.epoch, KS: s.handedOff.KS}
+		} else if s.handedOff != nil {
+			s.handedOff.KS.Close()
 		}
 		switch {
 		case s.data != nil:
 			s.data.Finish()
 			all.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS}
-		case s.arrived != 0:
+		case s.finishedMove != 0:
 			s.arriving.Finish()
-			all.Shards[n] = Shard{Move: s.arrived, KS: s.arriving.KS}
+			all.Shards[n] = Shard{Move: s.finishedMove, KS: s.arriving.KS}
 			continue
 		}
 		if s.arriving != nil {
@@ -194,7 +194,7 @@ func (r *Replay) End() (*State, error) {
 }
 
 // Records carries out records, which end at a position. Their memory must not change any more.
-func (r *Replay) Records(records []byte, end uint64) error {
+func (r *Replay) Apply(records []byte, end uint64) error {
 	start := end - uint64(len(records))
 	return changelog.Each(records, func(rec *changelog.Record) error {
 		at := start + uint64(rec.End)
@@ -202,25 +202,25 @@ func (r *Replay) Records(records []byte, end uint64) error {
 		case changelog.Prepared:
 			return r.prepare(rec, at)
 		case changelog.Committed, changelog.Aborted:
-			return r.conclude(rec, at)
-		case changelog.Expired:
-			r.Forget(rec.Until)
+			return r.applyOutcome(rec, at)
+		case changelog.OutcomesExpired:
+			r.ExpireOutcomes(rec.Until)
 			return nil
 		}
-		return rec.Parts(func(p *changelog.Part) error { return r.part(rec.Kind, p, at) })
+		return rec.Parts(func(p *changelog.Part) error { return r.applyPart(rec.Kind, p, at) })
 	})
 }
 
 // Now is Records for a few records, which the caller's goroutine carries out, and keeps the memory of. It returns
 // false, and does nothing, if earlier ones are still to be carried out, or if these commit a large saga.
-func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
+func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err error) {
 	if !r.workers.idle() || r.commitsLargeSaga(records) {
 		return false, nil
 	}
-	r.workers.now = true
-	err = r.Records(records, end)
-	r.workers.carryOut()
-	r.workers.now, r.spares.free = false, len(r.spares.list)
+	r.workers.inline = true
+	err = r.Apply(records, end)
+	r.workers.applyInline()
+	r.workers.inline, r.spares.free = false, len(r.spares.list)
 	if err == nil {
 		err = r.workers.err()
 	}
@@ -228,7 +228,7 @@ func (r *Replay) Now(records []byte, end uint64) (done bool, err error) {
 }
 
 // collectAtOnce is how many elements of each shard Collect frees. That takes about 100 µs.
-const collectAtOnce = 2000
+const collectBatch = 2000
 
 // Collect frees some of what was deleted, on the caller's goroutine, and tells whether there is more. Records do that too,
 // but a shard may get none for long. It does nothing while some are being carried out.
@@ -238,10 +238,10 @@ func (r *Replay) Collect() (more bool) {
 	}
 	for _, s := range r.shards { // the order has no effect
 		if d := s.data; d != nil {
-			d.KS.Collect(collectAtOnce)
+			d.KS.Collect(collectBatch)
 			d.KS.Trim()
 			d.charge(&r.workers.ledger, 1) // also data that came by Former, and has not changed since
-			more = more || d.KS.Garbage()
+			more = more || d.KS.HasGarbage()
 		}
 	}
 	return more
@@ -254,7 +254,7 @@ func (r *Replay) Flush() error {
 }
 
 // part carries out a part of a record that is not of a prepared saga.
-func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
+func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	s := r.shard(p.Shard)
 	if kind == changelog.Closed {
 		r.dropPreparedParts(p.Shard)
@@ -265,35 +265,35 @@ func (r *Replay) part(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	switch kind {
 	case changelog.Changes:
 		if s.data == nil && !s.missing && !r.partial {
-			s.lacks = true
+			s.changesWithoutData = true
 		} else if !s.missing {
 			return r.apply(s.data, p)
 		}
 	case changelog.Opened:
-		return r.opened(s, p)
+		return r.applyOpened(s, p)
 	case changelog.Closed:
-		if (r.partial || r.Parted) && s.data != nil {
-			r.drop(p.Shard, &s.parted)
+		if (r.partial || r.KeepHandedOff) && s.data != nil {
+			r.drop(p.Shard, &s.handedOff)
 			r.setInTransit(p.Shard, s.data, true)
-			s.parted, s.data = s.data, nil
+			s.handedOff, s.data = s.data, nil
 		}
 		r.drop(p.Shard, &s.data)
-		s.missing, s.lacks = false, false
-	case changelog.Arriving:
-		o, err := changelog.ParseOpening(p.Operations)
+		s.missing, s.changesWithoutData = false, false
+	case changelog.MoveStarted:
+		o, err := changelog.ParseOpenInfo(p.Operations)
 		if err != nil {
 			return err
 		}
 		r.drop(p.Shard, &s.arriving)
-		s.arriving, s.arrived = NewData(r.makers, o.First, o.Slots, o.Seed), 0
+		s.arriving, s.finishedMove = NewData(r.makers, o.First, o.Slots, o.Seed), 0
 		s.arriving.inTransit = true
-	case changelog.Incoming:
+	case changelog.MoveData:
 		if s.arriving != nil { // else the move has begun before the first record
 			return r.apply(s.arriving, p)
 		}
-	case changelog.Arrived:
+	case changelog.MoveFinished:
 		if s.arriving != nil {
-			s.arrived = p.Epoch
+			s.finishedMove = p.Epoch
 		}
 	}
 	return nil
@@ -305,7 +305,7 @@ var errNoShard = errors.New("a change of a shard that is not there")
 // has no checkpoint, though the log may still have its last changes.
 func (r *Replay) checkComplete() error {
 	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
-		if r.shards[n].lacks {
+		if r.shards[n].changesWithoutData {
 			return fmt.Errorf("shard %d: %w", n, errNoShard)
 		}
 	}
@@ -332,35 +332,35 @@ func (r *Replay) drop(n int, d **Data) {
 	}
 }
 
-func (r *Replay) opened(s *shard, p *changelog.Part) error {
-	o, err := changelog.ParseOpening(p.Operations)
+func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
+	o, err := changelog.ParseOpenInfo(p.Operations)
 	if err != nil {
 		return err
 	}
 	promoted := o.From == changelog.Promoted && s.epoch == p.Epoch
-	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Kept || promoted) {
+	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Retained || promoted) {
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
-	r.drop(p.Shard, &s.parted)
-	s.missing, s.lacks = false, false
+	r.drop(p.Shard, &s.handedOff)
+	s.missing, s.changesWithoutData = false, false
 	switch {
 	case o.From == changelog.Empty:
 		s.data = NewData(r.makers, o.First, o.Slots, o.Seed)
-	case o.From == changelog.Promoted, s.arrived == 0 && r.partial:
-		if r.Former != nil && o.From == changelog.Promoted {
-			if ks := r.Former(p.Shard, p.Epoch-1); ks != nil {
+	case o.From == changelog.Promoted, s.finishedMove == 0 && r.partial:
+		if r.PromotedData != nil && o.From == changelog.Promoted {
+			if ks := r.PromotedData(p.Shard, p.Epoch-1); ks != nil {
 				s.data = adopt(ks, r.makers)
 			}
 		}
 		s.missing = s.data == nil
-	case s.arrived == 0:
-		s.lacks = true
+	case s.finishedMove == 0:
+		s.changesWithoutData = true
 	default: // by a move, or kept after a move by whose end the process has died
 		r.setInTransit(p.Shard, s.arriving, false)
-		s.data, s.arriving, s.arrived = s.arriving, nil, 0
+		s.data, s.arriving, s.finishedMove = s.arriving, nil, 0
 	}
 	r.drop(p.Shard, &s.arriving)
-	s.arrived = 0
+	s.finishedMove = 0
 	return nil
 }

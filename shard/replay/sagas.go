@@ -9,7 +9,7 @@ import (
 
 // prepare keeps a saga's changes until its outcome is known.
 func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
-	p := Prepared{Saga: rec.Saga, Copy: r.spares.take(), Position: at}
+	p := Prepared{Saga: rec.Saga, RecordCopy: r.spares.get(), Position: at}
 	if err := p.Set(rec); err != nil {
 		return err
 	}
@@ -18,8 +18,8 @@ func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
 }
 
 // spares are the memory of concluded sagas, for those that are prepared next.
-type spares struct {
-	list []changelog.Copy
+type copyPool struct {
+	list []changelog.RecordCopy
 	free int // how many of the first ones are not needed any more; the operations of the others are still to be carried out
 }
 
@@ -29,7 +29,7 @@ const (
 	spareBytes = 128 << 10
 )
 
-func (s *spares) take() (c changelog.Copy) {
+func (s *copyPool) get() (c changelog.RecordCopy) {
 	if s.free > 0 {
 		s.free--
 		c = s.list[s.free]
@@ -38,7 +38,7 @@ func (s *spares) take() (c changelog.Copy) {
 	return c
 }
 
-func (s *spares) give(c changelog.Copy) {
+func (s *copyPool) put(c changelog.RecordCopy) {
 	if len(s.list) < maxSpares && c.Size() <= spareBytes {
 		s.list = append(s.list, c)
 	}
@@ -48,7 +48,7 @@ func (s *spares) give(c changelog.Copy) {
 func (r *Replay) addPrepared(p Prepared) {
 	if i, known := r.sagas[p.Saga]; known { // its record was written again
 		r.prepared[i] = Prepared{}
-		r.gone++
+		r.tombstones++
 	}
 	r.sagas[p.Saga] = len(r.prepared)
 	r.prepared = append(r.prepared, p)
@@ -64,7 +64,7 @@ func (r *Replay) dropPreparedParts(n int) {
 }
 
 // conclude makes the changes of a saga that has committed count.
-func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
+func (r *Replay) applyOutcome(rec *changelog.Record, at uint64) error {
 	i, known := r.sagas[rec.Saga]
 	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, at})
 	if !known {
@@ -73,17 +73,17 @@ func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 	p := r.prepared[i]
 	r.prepared[i] = Prepared{}
 	delete(r.sagas, rec.Saga)
-	if r.gone++; r.gone > len(r.prepared)/2 && r.gone >= keptGone {
-		r.tidy()
+	if r.tombstones++; r.tombstones > len(r.prepared)/2 && r.tombstones >= compactThreshold {
+		r.compact()
 	}
-	if r.workers.now {
-		r.spares.give(p.Copy)
+	if r.workers.inline {
+		r.spares.put(p.RecordCopy)
 	}
 	if rec.Kind == changelog.Aborted {
 		return nil
 	}
 	for i := range p.Parts {
-		if err := r.part(changelog.Changes, &p.Parts[i], at); err != nil {
+		if err := r.applyPart(changelog.Changes, &p.Parts[i], at); err != nil {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (r *Replay) conclude(rec *changelog.Record, at uint64) error {
 }
 
 // maxAtOnce is how many bytes of operations of prepared sagas Now carries out, which takes some milliseconds.
-const maxAtOnce = 256 << 10
+const maxInlineCommitBytes = 256 << 10
 
 // commitsMuch tells whether records commit prepared sagas with more than that. A commit is short whatever it stands for.
 func (r *Replay) commitsLargeSaga(records []byte) bool {
@@ -107,22 +107,22 @@ func (r *Replay) commitsLargeSaga(records []byte) bool {
 		}
 		return nil
 	})
-	return size > maxAtOnce
+	return size > maxInlineCommitBytes
 }
 
 // keptGone is from how many concluded sagas on their memory is used again.
-const keptGone = 256
+const compactThreshold = 256
 
 // tidy removes concluded sagas from the list of prepared ones.
-func (r *Replay) tidy() {
-	r.prepared, r.gone = slices.DeleteFunc(r.prepared, func(p Prepared) bool { return p.Position == 0 }), 0
+func (r *Replay) compact() {
+	r.prepared, r.tombstones = slices.DeleteFunc(r.prepared, func(p Prepared) bool { return p.Position == 0 }), 0
 	for i := range r.prepared {
 		r.sagas[r.prepared[i].Saga] = i
 	}
 }
 
 // Forget drops the outcomes of records up to a position, for which nobody can ask any more, or which were recorded again.
-func (r *Replay) Forget(position uint64) {
+func (r *Replay) ExpireOutcomes(position uint64) {
 	n, _ := slices.BinarySearchFunc(r.outcomes, position+1, func(o Outcome, at uint64) int {
 		switch {
 		case o.Position < at:

@@ -15,7 +15,7 @@ type Shard struct {
 // Prepared is a saga that was prepared, and whose outcome the log does not have. Its changes are not in the shards.
 type Prepared struct {
 	changelog.Saga
-	changelog.Copy
+	changelog.RecordCopy
 	Position uint64
 }
 
@@ -28,10 +28,10 @@ type Outcome struct {
 
 // State is what a log has made of the shards.
 type State struct {
-	Shards   map[int]Shard
-	Parted   map[int]Shard // what shards had when the node gave them away
-	Prepared []Prepared    // in the order of the log
-	Outcomes []Outcome     // likewise
+	Shards    map[int]Shard
+	HandedOff map[int]Shard // what shards had when the node gave them away
+	Prepared  []Prepared    // in the order of the log
+	Outcomes  []Outcome     // likewise
 }
 
 // Close frees the shards' data.
@@ -40,15 +40,15 @@ func (s *State) Close() {
 		d.KS.Close()
 	}
 	s.Shards = nil
-	s.CloseParted()
+	s.CloseHandedOff()
 }
 
 // CloseParted frees the data of the shards that were given away.
-func (s *State) CloseParted() {
-	for _, d := range s.Parted { // the order has no effect
+func (s *State) CloseHandedOff() {
+	for _, d := range s.HandedOff { // the order has no effect
 		d.KS.Close()
 	}
-	s.Parted = nil
+	s.HandedOff = nil
 }
 
 // Data is a keyspace that is being filled.

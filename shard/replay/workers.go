@@ -18,20 +18,20 @@ type workers struct {
 	list []*worker
 	done sync.WaitGroup
 	// now makes the caller's goroutine carry out operations, as no worker has any: some at a time.
-	now    bool
-	some   []change
-	ledger ledger
+	inline      bool
+	inlineBatch []change
+	ledger      ledger
 }
 
 // worker carries out operations on some shards, in their order.
 type worker struct {
-	ledger  *ledger
-	work    chan []change
-	next    []change // to be sent
-	size    int
-	waiting atomic.Int32 // lists in work, and that which is carried out
-	err     atomic.Pointer[error]
-	ahead   keyspace.Prefetcher
+	ledger     *ledger
+	work       chan []change
+	next       []change // to be sent
+	size       int
+	inFlight   atomic.Int32 // lists in work, and that which is carried out
+	err        atomic.Pointer[error]
+	prefetcher keyspace.Prefetcher
 }
 
 // change is something to be done on a shard.
@@ -59,21 +59,21 @@ func (l *workers) start() {
 
 func (w *worker) run() {
 	for changes := range w.work {
-		for some := range slices.Chunk(changes, keyspace.MaxPrefetch) {
-			w.all(some)
+		for batch := range slices.Chunk(changes, keyspace.MaxPrefetch) {
+			w.applyBatch(batch)
 		}
-		w.waiting.Add(-1)
+		w.inFlight.Add(-1)
 	}
 }
 
 // all carries out at most keyspace.MaxPrefetch changes. The memory for their lookups is prefetched together.
-func (w *worker) all(changes []change) {
+func (w *worker) applyBatch(changes []change) {
 	defer w.containPanic()
 	if len(changes) > 1 {
 		w.prefetch(changes)
 	}
 	for i := range changes {
-		w.do(&changes[i])
+		w.apply(&changes[i])
 	}
 }
 
@@ -97,13 +97,13 @@ func (w *worker) prefetch(changes []change) {
 	}
 	for i := range changes {
 		if c := &changes[i]; c.do == nil {
-			w.ahead.AddFirstOp(c.to.in, c.ops)
+			w.prefetcher.AddFirstOp(c.to.in, c.ops)
 		}
 	}
-	w.ahead.Fetch()
+	w.prefetcher.Fetch()
 }
 
-func (w *worker) do(c *change) {
+func (w *worker) apply(c *change) {
 	switch {
 	case w.err.Load() != nil:
 	case c.do != nil:
@@ -119,9 +119,9 @@ func (w *worker) do(c *change) {
 
 // send gives a change to the shard's worker.
 func (l *workers) send(shard int, c change) {
-	if l.now {
-		if l.some = append(l.some, c); len(l.some) == keyspace.MaxPrefetch {
-			l.carryOut()
+	if l.inline {
+		if l.inlineBatch = append(l.inlineBatch, c); len(l.inlineBatch) == keyspace.MaxPrefetch {
+			l.applyInline()
 		}
 		return
 	}
@@ -133,15 +133,15 @@ func (l *workers) send(shard int, c change) {
 }
 
 // carryOut carries out what has gathered with now.
-func (l *workers) carryOut() {
-	l.list[0].all(l.some)
-	clear(l.some) // operations are the caller's memory
-	l.some = l.some[:0]
+func (l *workers) applyInline() {
+	l.list[0].applyBatch(l.inlineBatch)
+	clear(l.inlineBatch) // operations are the caller's memory
+	l.inlineBatch = l.inlineBatch[:0]
 }
 
 func (w *worker) flush() {
 	if len(w.next) > 0 {
-		w.waiting.Add(1)
+		w.inFlight.Add(1)
 		w.work <- w.next
 		w.next, w.size = make([]change, 0, len(w.next)), 0
 	}
@@ -160,7 +160,7 @@ func (l *workers) wait(done chan struct{}) error {
 		select {
 		case <-done:
 			return l.err()
-		case <-time.After(lookForErrors):
+		case <-time.After(errorPollInterval):
 			if err := l.err(); err != nil {
 				return err
 			}
@@ -169,12 +169,12 @@ func (l *workers) wait(done chan struct{}) error {
 }
 
 // lookForErrors is how often wait looks for errors.
-const lookForErrors = 10 * time.Millisecond
+const errorPollInterval = 10 * time.Millisecond
 
 // idle tells whether nothing waits to be carried out.
 func (l *workers) idle() bool {
 	for _, w := range l.list {
-		if len(w.next) > 0 || w.waiting.Load() > 0 {
+		if len(w.next) > 0 || w.inFlight.Load() > 0 {
 			return false
 		}
 	}

@@ -3,9 +3,9 @@ package replica
 import "go.etcd.io/raft/v3"
 
 // random is SplitMix64.
-type random uint64
+type splitMix64 uint64
 
-func (r *random) next() uint64 {
+func (r *splitMix64) next() uint64 {
 	*r += 0x9e3779b97f4a7c15
 	z := uint64(*r)
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
@@ -15,8 +15,8 @@ func (r *random) next() uint64 {
 
 // election counts the ticks since a replica has last heard of a leader, or given
 // its vote, up to the limit at which it stands for election itself.
-type election struct {
-	random random
+type electionTimer struct {
+	random splitMix64
 	ticks  int
 	limit  int
 }
@@ -27,14 +27,14 @@ func (r *Node) resetElection() {
 }
 
 // sending is a snapshot on its way to a follower, which gets nothing else as long.
-type sending struct {
+type pendingSnapshot struct {
 	to    uint64
 	ticks int
 }
 
 // Tick tells the replica that time passes.
 func (r *Node) Tick() {
-	if r.leads() {
+	if r.isLeader() {
 		r.node.Tick()
 		r.tickSnapshots()
 	} else {
@@ -50,7 +50,7 @@ func (r *Node) Tick() {
 func (r *Node) tickElection() {
 	e := &r.election
 	e.ticks++
-	if !r.conf.Votes(r.cfg.ID) || e.ticks < e.limit && !r.conf.alone(r.cfg.ID) {
+	if !r.conf.IsVoter(r.cfg.ID) || e.ticks < e.limit && !r.conf.isSoleVoter(r.cfg.ID) {
 		return
 	}
 	r.resetElection()
@@ -60,24 +60,24 @@ func (r *Node) tickElection() {
 // tickSnapshots gives up snapshots that were not answered: they may be lost, and
 // raft would wait for ever.
 func (r *Node) tickSnapshots() {
-	for i := 0; i < len(r.sending); i++ {
-		s := &r.sending[i]
+	for i := 0; i < len(r.pendingSnapshots); i++ {
+		s := &r.pendingSnapshots[i]
 		if s.ticks++; s.ticks >= 2*r.cfg.ElectionTicks {
 			r.node.ReportSnapshot(s.to, raft.SnapshotFailure)
-			r.sending = append(r.sending[:i], r.sending[i+1:]...)
+			r.pendingSnapshots = append(r.pendingSnapshots[:i], r.pendingSnapshots[i+1:]...)
 			i--
 		}
 	}
 }
 
-func (r *Node) noteSending(to uint64) {
-	for i := range r.sending {
-		if r.sending[i].to == to {
-			r.sending[i].ticks = 0
+func (r *Node) trackSnapshot(to uint64) {
+	for i := range r.pendingSnapshots {
+		if r.pendingSnapshots[i].to == to {
+			r.pendingSnapshots[i].ticks = 0
 			return
 		}
 	}
-	r.sending = append(r.sending, sending{to: to})
+	r.pendingSnapshots = append(r.pendingSnapshots, pendingSnapshot{to: to})
 }
 
 // ReportUnreachable tells that a message to a replica was not delivered.

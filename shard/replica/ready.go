@@ -20,14 +20,14 @@ type Message struct {
 // Ready is what is to be done, in this order: send Now, save Save if Saves, send
 // Later, Advance.
 type Ready struct {
-	Now   []Message
-	Saves bool
-	Save  wal.Update
-	Later []Message
+	BeforeSave []Message
+	NeedsSave  bool
+	Save       wal.Update
+	AfterSave  []Message
 }
 
 // Done is what has happened in Advance.
-type Done struct {
+type Result struct {
 	Outcomes []Outcome
 	// Changed: another term, leader, role or configuration than before.
 	Changed bool
@@ -35,7 +35,7 @@ type Done struct {
 
 // HasReady tells whether there is something to be done.
 func (r *Node) HasReady() bool {
-	return r.due != nil || len(r.outcomes) > 0 || r.changed || r.node.HasReady()
+	return r.unsavedSnapshot != nil || len(r.outcomes) > 0 || r.changed || r.node.HasReady()
 }
 
 // Ready returns what is to be done.
@@ -52,23 +52,23 @@ func (r *Node) Ready() Ready {
 			panic(fmt.Sprintf("replica: %s does not marshal: %v", m.GetType(), err))
 		}
 		if m.GetType() == pb.MsgSnap {
-			r.noteSending(m.GetTo())
+			r.trackSnapshot(m.GetTo())
 		}
-		if promises(m.GetType()) {
-			out.Later = append(out.Later, Message{m.GetTo(), data})
+		if requiresDurability(m.GetType()) {
+			out.AfterSave = append(out.AfterSave, Message{m.GetTo(), data})
 		} else {
-			out.Now = append(out.Now, Message{m.GetTo(), data})
+			out.BeforeSave = append(out.BeforeSave, Message{m.GetTo(), data})
 		}
 	}
-	out.Save = r.save(&rd)
-	out.Saves = out.Save.Snapshot != nil || len(out.Save.Entries) > 0 || out.Save.HardState != wal.HardState{}
+	out.Save = r.buildUpdate(&rd)
+	out.NeedsSave = out.Save.Snapshot != nil || len(out.Save.Entries) > 0 || out.Save.HardState != wal.HardState{}
 	return out
 }
 
 // promises tells which messages promise that what was agreed to is saved. A request
 // for votes counts among them, though raft does not ask for it: were the term that
 // it names forgotten in a crash, the same request could be made twice, of two logs.
-func promises(t pb.MessageType) bool {
+func requiresDurability(t pb.MessageType) bool {
 	switch t {
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgPreVote:
 		return true
@@ -77,17 +77,17 @@ func promises(t pb.MessageType) bool {
 }
 
 // save is what must be saved: of raft, and the snapshot that was made here.
-func (r *Node) save(rd *raft.Ready) wal.Update {
+func (r *Node) buildUpdate(rd *raft.Ready) wal.Update {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
 		u.HardState = wal.HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
 	}
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		u.Snapshot, u.Reset, u.Sync = fromSnapshot(s), true, true
-	} else if r.due != nil {
-		u.Snapshot, u.First, u.Sync = r.due, r.dueFirst, true
+	} else if r.unsavedSnapshot != nil {
+		u.Snapshot, u.First, u.Sync = r.unsavedSnapshot, r.unsavedFirst, true
 	}
-	r.due = nil
+	r.unsavedSnapshot = nil
 	return u
 }
 
@@ -102,33 +102,33 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 
 // Advance goes on after the last Ready is done with: it applies what is committed,
 // and makes a snapshot if it is time. After an error the replica is of no use.
-func (r *Node) Advance() (Done, error) {
+func (r *Node) Advance() (Result, error) {
 	rd := r.ready
 	r.ready = nil
-	if err := r.stored(rd); err != nil {
-		return Done{}, err
+	if err := r.applySaved(rd); err != nil {
+		return Result{}, err
 	}
 	for _, e := range rd.CommittedEntries {
 		if err := r.apply(e); err != nil {
-			return Done{}, err
+			return Result{}, err
 		}
 	}
 	for _, s := range rd.ReadStates {
-		r.answer(s.RequestCtx, s.Index)
+		r.handleReadState(s.RequestCtx, s.Index)
 	}
 	r.node.Advance(*rd)
 	r.observe()
 	if err := r.compact(); err != nil {
-		return Done{}, err
+		return Result{}, err
 	}
-	r.settleReads()
-	d := Done{r.outcomes, r.changed}
+	r.resolveReads()
+	d := Result{r.outcomes, r.changed}
 	r.outcomes, r.changed = nil, false
 	return d, nil
 }
 
 // stored takes over what is saved now.
-func (r *Node) stored(rd *raft.Ready) error {
+func (r *Node) applySaved(rd *raft.Ready) error {
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
 		if err := r.cfg.Machine.Restore(s.GetData()); err != nil {
@@ -138,9 +138,9 @@ func (r *Node) stored(rd *raft.Ready) error {
 			return fmt.Errorf("replica: %w", err)
 		}
 		r.applied, r.appliedTerm = meta.GetIndex(), meta.GetTerm()
-		r.snapAt, r.triedAt, r.bytesSince, r.keptBytes = r.applied, r.applied, 0, 0
+		r.snapshotIndex, r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, r.applied, 0, 0
 		r.setConf(meta.GetConfState())
-		r.loseProposals()
+		r.abandonProposals()
 	}
 	if err := r.store.Append(rd.Entries); err != nil {
 		return fmt.Errorf("replica: %w", err)
@@ -164,8 +164,8 @@ func (r *Node) apply(e *pb.Entry) error {
 			r.cfg.Machine.Apply(e.GetIndex(), data)
 		}
 		r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
-		r.settleProposals(e.GetTerm(), len(data) > 0)
-		r.settleChange(e.GetTerm(), false)
+		r.resolveProposals(e.GetTerm(), len(data) > 0)
+		r.resolveChange(e.GetTerm(), false)
 		return nil
 	}
 	cc := &pb.ConfChangeV2{}
@@ -176,8 +176,8 @@ func (r *Node) apply(e *pb.Entry) error {
 	next := r.node.ApplyConfChange(cc)
 	r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
 	r.setConf(next)
-	r.settleProposals(e.GetTerm(), false)
-	r.settleChange(e.GetTerm(), true)
+	r.resolveProposals(e.GetTerm(), false)
+	r.resolveChange(e.GetTerm(), true)
 	return nil
 }
 
@@ -195,22 +195,22 @@ func (r *Node) freshSnapshot() (*pb.Snapshot, error) {
 // compact makes a snapshot of the machine, to be saved with the next Ready, and
 // shortens the log.
 func (r *Node) compact() error {
-	if r.applied-r.triedAt < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.triedAt) {
+	if r.applied-r.snapshotAttemptIndex < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.snapshotAttemptIndex) {
 		return nil
 	}
-	r.triedAt, r.bytesSince, r.keptBytes = r.applied, 0, r.keptBytes+r.bytesSince
+	r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, 0, r.keptBytes+r.bytesSince
 	s, err := r.freshSnapshot()
 	if err != nil {
 		r.oversize++
 		return nil
 	}
-	r.due, r.snapAt = fromSnapshot(s), r.applied
-	r.dueFirst = 0
+	r.unsavedSnapshot, r.snapshotIndex = fromSnapshot(s), r.applied
+	r.unsavedFirst = 0
 	var keep uint64
 	keep, r.keptBytes = r.store.suffix(r.applied, r.cfg.KeepEntries, r.cfg.KeepBytes)
 	// The entry that is kept before the first one tells its term only.
 	if first, _ := r.store.FirstIndex(); keep >= first {
-		r.dueFirst = keep
+		r.unsavedFirst = keep
 		if err := r.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
 			return fmt.Errorf("replica: %w", err)
 		}

@@ -23,11 +23,11 @@ const (
 	// MaxWaiting bounds the proposals, and the reads, that are under way.
 	MaxWaiting = 4096
 
-	maxAppend      = 256 << 10 // entries in one message; a larger one goes alone
-	maxInflight    = 64        // messages with entries to one follower, unanswered
-	maxInflightLog = 4 << 20   // bytes of them
-	maxUncommitted = 4 << 20   // bytes of a leader's log that are not agreed on yet
-	maxCommitted   = 4 << 20   // bytes that one Advance applies
+	maxAppend        = 256 << 10 // entries in one message; a larger one goes alone
+	maxInflight      = 64        // messages with entries to one follower, unanswered
+	maxInflightBytes = 4 << 20   // bytes of them
+	maxUncommitted   = 4 << 20   // bytes of a leader's log that are not agreed on yet
+	maxCommitted     = 4 << 20   // bytes that one Advance applies
 )
 
 var (
@@ -83,18 +83,18 @@ type Config struct {
 	// The applied part of the log is therefore bounded by SnapshotBytes plus KeepBytes.
 	SnapshotEvery, SnapshotBytes, KeepEntries, KeepBytes uint64
 	// Warn, if set, logs unexpected events, Note raft's own messages, such as changes of the leader.
-	Warn, Note func(format string, args ...any)
+	Warn, Info func(format string, args ...any)
 }
 
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	setDefault(&c.ElectionTicks, 10)
 	setDefault(&c.HeartbeatTicks, 3)
 	setDefault(&c.SnapshotEvery, 4096)
 	setDefault(&c.SnapshotBytes, 4<<20)
 	setDefault(&c.KeepBytes, 1<<20)
 	setDefault(&c.KeepEntries, 512)
-	if c.Note == nil {
-		c.Note = func(string, ...any) {}
+	if c.Info == nil {
+		c.Info = func(string, ...any) {}
 	}
 	if c.Warn == nil {
 		c.Warn = func(string, ...any) {}
@@ -119,31 +119,31 @@ type Node struct {
 	confState            *pb.ConfState
 
 	// The last snapshot, and what came since.
-	snapAt, triedAt, bytesSince uint64
-	keptBytes                   uint64 // of the applied entries that bytesSince does not count
-	oversize                    int
-	due                         *wal.Snapshot // made, and not saved yet
-	dueFirst                    uint64
+	snapshotIndex, snapshotAttemptIndex, bytesSince uint64
+	keptBytes                                       uint64 // of the applied entries that bytesSince does not count
+	oversize                                        int
+	unsavedSnapshot                                 *wal.Snapshot // made, and not saved yet
+	unsavedFirst                                    uint64
 
 	// As seen last.
 	term, lead uint64
 	role       raft.StateType
 
-	election election
-	sending  []sending // snapshots to followers
-	tickets  uint64
-	waiting  []proposal
-	change   *change
-	reads    reads
-	outcomes []Outcome
-	changed  bool
+	election         electionTimer
+	pendingSnapshots []pendingSnapshot // snapshots to followers
+	lastTicket       uint64
+	proposals        []proposal
+	change           *pendingChange
+	reads            readQueue
+	outcomes         []Outcome
+	changed          bool
 
 	ready *raft.Ready // handed out
 }
 
 // New returns the replica that continues from cfg.State.
 func New(cfg Config) (*Node, error) {
-	cfg.fill()
+	cfg.setDefaults()
 	r := &Node{cfg: cfg}
 	state := &cfg.State
 	r.cfg.State = wal.State{}
@@ -164,21 +164,21 @@ func New(cfg Config) (*Node, error) {
 		}
 	}
 	r.applied, r.appliedTerm = state.Snapshot.Index, state.Snapshot.Term
-	r.snapAt, r.triedAt = r.applied, r.applied
+	r.snapshotIndex, r.snapshotAttemptIndex = r.applied, r.applied
 	_, r.keptBytes = store.suffix(r.applied, math.MaxUint64, math.MaxUint64)
 	r.node, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.ID, ElectionTick: cfg.ElectionTicks, HeartbeatTick: cfg.HeartbeatTicks,
 		Storage: store, Applied: r.applied,
 		MaxSizePerMsg: maxAppend, MaxCommittedSizePerReady: maxCommitted, MaxUncommittedEntriesSize: maxUncommitted,
-		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightLog,
+		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
 		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, DisableProposalForwarding: true,
-		Logger: logger{cfg.Note},
+		Logger: logger{cfg.Info},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
-	r.election.random = random(cfg.Seed)
-	r.reads.random = random(^cfg.Seed)
+	r.election.random = splitMix64(cfg.Seed)
+	r.reads.random = splitMix64(^cfg.Seed)
 	r.observe()
 	return r, nil
 }
@@ -192,17 +192,17 @@ func (r *Node) observe() {
 	if s.GetTerm() != r.term || s.RaftState != r.role || s.Lead != r.lead {
 		r.changed = true
 		r.term, r.role, r.lead = s.GetTerm(), s.RaftState, s.Lead
-		r.reads.askAgain()
-		r.sending = nil
+		r.reads.requeue()
+		r.pendingSnapshots = nil
 	}
 }
 
 // leads tells whether this replica is the leader, as far as it knows.
-func (r *Node) leads() bool { return r.role == raft.StateLeader }
+func (r *Node) isLeader() bool { return r.role == raft.StateLeader }
 
 // settled tells whether it is a leader that has applied an entry of its own term:
 // then it has applied all that was agreed on before.
-func (r *Node) settled() bool { return r.leads() && r.appliedTerm == r.term }
+func (r *Node) settled() bool { return r.isLeader() && r.appliedTerm == r.term }
 
 // Status of a replica.
 type Status struct {
@@ -237,15 +237,15 @@ func (r *Node) Status() Status {
 	last, _ := r.store.LastIndex()
 	lastTerm, _ := r.store.Term(last)
 	return Status{
-		ID: r.cfg.ID, Term: r.term, Leader: r.lead, IsLeader: r.leads(), Settled: r.settled(),
-		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm, Snapshot: r.snapAt,
+		ID: r.cfg.ID, Term: r.term, Leader: r.lead, IsLeader: r.isLeader(), Settled: r.settled(),
+		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm, Snapshot: r.snapshotIndex,
 		LogBytes: r.keptBytes + r.bytesSince, Oversize: r.oversize, Conf: r.conf, Peers: r.peers(),
 	}
 }
 
 // peers lists the others, in order; raft visits them in the order of ids.
 func (r *Node) peers() []Peer {
-	if !r.leads() {
+	if !r.isLeader() {
 		return nil
 	}
 	var peers []Peer

@@ -76,12 +76,12 @@ func TestReplace(t *testing.T) {
 	w.add().start(false)
 	w.changeTo(Change{AddLearner, 6})
 	w.until("the learner to catch up", func() bool { return w.nodes[6].m.last == w.highest })
-	if s := w.nodes[6].r.Status(); !slices.Equal(s.Conf.Learners, []uint64{6}) || s.Conf.Votes(6) {
+	if s := w.nodes[6].r.Status(); !slices.Equal(s.Conf.Learners, []uint64{6}) || s.Conf.IsVoter(6) {
 		t.Fatalf("%+v", s.Conf)
 	}
 	w.changeTo(Change{Promote, 6}, Change{Remove, gone})
 	c := w.leader().r.Status().Conf
-	if len(c.Voters) != 5 || c.Joint() || c.Has(gone) || !c.Votes(6) || len(c.Learners) > 0 {
+	if len(c.Voters) != 5 || c.Joint() || c.Contains(gone) || !c.IsVoter(6) || len(c.Learners) > 0 {
 		t.Fatalf("%+v", c)
 	}
 	w.changeTo(Change{Demote, 6})
@@ -103,17 +103,17 @@ func TestRefusedChanges(t *testing.T) {
 		changes []Change
 		err     error
 	}{
-		{l, nil, ErrChange},
-		{l, []Change{{Promote, 3}}, ErrBehind},
-		{l, []Change{{Promote, 4}}, ErrChange},
-		{l, []Change{{AddLearner, 1}}, ErrChange},
-		{l, []Change{{AddVoter, 2}}, ErrChange},
-		{l, []Change{{AddLearner, 0}}, ErrChange},
-		{l, []Change{{Demote, 3}}, ErrChange},
-		{l, []Change{{Remove, 9}}, ErrChange},
-		{l, []Change{{Remove, 1}, {Remove, 2}}, ErrChange},
-		{l, []Change{{Remove, 1}, {Demote, 1}}, ErrChange},
-		{l, []Change{{9, 1}}, ErrChange},
+		{l, nil, ErrInvalidChange},
+		{l, []Change{{Promote, 3}}, ErrLearnerBehind},
+		{l, []Change{{Promote, 4}}, ErrInvalidChange},
+		{l, []Change{{AddLearner, 1}}, ErrInvalidChange},
+		{l, []Change{{AddVoter, 2}}, ErrInvalidChange},
+		{l, []Change{{AddLearner, 0}}, ErrInvalidChange},
+		{l, []Change{{Demote, 3}}, ErrInvalidChange},
+		{l, []Change{{Remove, 9}}, ErrInvalidChange},
+		{l, []Change{{Remove, 1}, {Remove, 2}}, ErrInvalidChange},
+		{l, []Change{{Remove, 1}, {Demote, 1}}, ErrInvalidChange},
+		{l, []Change{{9, 1}}, ErrInvalidChange},
 		{follower, []Change{{AddLearner, 4}}, &NotLeaderError{l.id}},
 	} {
 		_, err := c.on.r.ProposeConf(c.changes...)
@@ -125,7 +125,7 @@ func TestRefusedChanges(t *testing.T) {
 	if _, err := l.r.ProposeConf(Change{AddLearner, 4}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.r.ProposeConf(Change{AddLearner, 5}); !errors.Is(err, ErrChanging) {
+	if _, err := l.r.ProposeConf(Change{AddLearner, 5}); !errors.Is(err, ErrChangeInProgress) {
 		t.Fatal(err)
 	}
 	for _, data := range [][]byte{nil, make([]byte, MaxProposal+1)} {
@@ -133,7 +133,7 @@ func TestRefusedChanges(t *testing.T) {
 			t.Errorf("a proposal of %d bytes", len(data))
 		}
 	}
-	if err := l.r.TransferLeader(3); !errors.Is(err, ErrChange) {
+	if err := l.r.TransferLeader(3); !errors.Is(err, ErrInvalidChange) {
 		t.Error(err)
 	}
 }
@@ -166,7 +166,7 @@ func TestReadAfterRestart(t *testing.T) {
 		w.add().start(false)
 		w.changeTo(Change{AddLearner, 2})
 		w.put(5)
-		w.nodes[1].fs = w.nodes[1].fs.Crash(seed)
+		w.nodes[1].fs = w.nodes[1].fs.AfterPowerLoss(seed)
 		w.nodes[1].start(false)
 		w.net = nil
 		for range 3 { // at each moment of the restart
@@ -203,7 +203,7 @@ func TestReadOfLearner(t *testing.T) {
 			continue
 		}
 		rd := n.r.Ready()
-		for _, msg := range slices.Concat(rd.Now, rd.Later) {
+		for _, msg := range slices.Concat(rd.BeforeSave, rd.AfterSave) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg.Data, m) == nil && m.GetType() == pb.MsgReadIndexResp {
 				if answers++; m.GetIndex() < w.highest {
@@ -211,7 +211,7 @@ func TestReadOfLearner(t *testing.T) {
 				}
 			}
 		}
-		if rd.Saves && !n.save(&rd.Save) {
+		if rd.NeedsSave && !n.save(&rd.Save) {
 			t.Fatal("not saved")
 		}
 		if _, err := n.r.Advance(); err != nil {
@@ -343,7 +343,7 @@ func FuzzAdmit(f *testing.F) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg, m) == nil {
 				m.To = proto.Uint64(id + 1)
-				_ = w.nodes[id+1].r.admit(m)
+				_ = w.nodes[id+1].r.validate(m)
 			}
 		}
 	})

@@ -127,7 +127,7 @@ func (w *world) change() {
 	switch {
 	case err == nil:
 		n.pending[ticket] = pending{data: "change"}
-	case changes == nil && errors.Is(err, ErrChange), errors.Is(err, ErrChanging), errors.Is(err, ErrBehind), errors.Is(err, ErrOverloaded):
+	case changes == nil && errors.Is(err, ErrInvalidChange), errors.Is(err, ErrChangeInProgress), errors.Is(err, ErrLearnerBehind), errors.Is(err, ErrOverloaded):
 	default:
 		w.fail("node %d: %v", n.id, err)
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 // ErrMessage refuses a message that no replica sends.
-var ErrMessage = errors.New("replica: bad message")
+var ErrInvalidMessage = errors.New("replica: bad message")
 
-func bad(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrMessage, fmt.Sprintf(format, args...))
+func invalidMessage(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalidMessage, fmt.Sprintf(format, args...))
 }
 
 // Step takes in a message of another replica. An error means that it was refused,
@@ -24,9 +24,9 @@ func (r *Node) Step(msg []byte) error {
 	}
 	m := &pb.Message{}
 	if err := proto.Unmarshal(msg, m); err != nil {
-		return bad("%v", err)
+		return invalidMessage("%v", err)
 	}
-	if err := r.admit(m); err != nil {
+	if err := r.validate(m); err != nil {
 		return err
 	}
 	if m.GetType() == pb.MsgReadIndex && !r.settled() {
@@ -50,67 +50,67 @@ func (r *Node) Step(msg []byte) error {
 }
 
 // admit refuses what raft does not expect to be sent and would answer with a panic.
-func (r *Node) admit(m *pb.Message) error {
+func (r *Node) validate(m *pb.Message) error {
 	from := m.GetFrom()
 	if m.GetTo() != r.cfg.ID || from == r.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
-		return bad("from %d to %d, here is %d", from, m.GetTo(), r.cfg.ID)
+		return invalidMessage("from %d to %d, here is %d", from, m.GetTo(), r.cfg.ID)
 	}
 	if (m.GetTerm() == 0) != (m.GetType() == pb.MsgReadIndex) || len(m.GetResponses()) > 0 {
-		return bad("%s of term %d", m.GetType(), m.GetTerm())
+		return invalidMessage("%s of term %d", m.GetType(), m.GetTerm())
 	}
 	if n := len(m.GetContext()); n != 0 && n != 8 && m.GetType() != pb.MsgVote {
-		return bad("context of %d bytes", n)
+		return invalidMessage("context of %d bytes", n)
 	}
 	last, _ := r.store.LastIndex()
 	switch m.GetType() {
 	case pb.MsgApp:
-		return admitEntries(m)
+		return validateEntries(m)
 	case pb.MsgSnap:
-		return admitSnapshot(m)
+		return validateSnapshot(m)
 	case pb.MsgHeartbeat:
 		// A leader commits here only what was acknowledged from here.
 		if m.GetCommit() > last {
-			return bad("commit of %d, the log ends at %d: is it lost?", m.GetCommit(), last)
+			return invalidMessage("commit of %d, the log ends at %d: is it lost?", m.GetCommit(), last)
 		}
 	case pb.MsgAppResp:
-		if r.leads() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == r.term {
-			return bad("acknowledgement of %d, the log ends at %d", m.GetIndex(), last)
+		if r.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == r.term {
+			return invalidMessage("acknowledgement of %d, the log ends at %d", m.GetIndex(), last)
 		}
 	case pb.MsgReadIndex, pb.MsgReadIndexResp:
 		if len(m.GetEntries()) != 1 || len(m.GetEntries()[0].GetData()) != 8 {
-			return bad("a read without a name")
+			return invalidMessage("a read without a name")
 		}
 	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
 	default:
-		return bad("%s from another replica", m.GetType())
+		return invalidMessage("%s from another replica", m.GetType())
 	}
 	return nil
 }
 
-func admitEntries(m *pb.Message) error {
+func validateEntries(m *pb.Message) error {
 	index, term := m.GetIndex(), m.GetLogTerm()
 	for _, e := range m.GetEntries() {
 		if index++; e.GetIndex() != index || e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
-			return bad("entry %d of term %d, %d was to follow", e.GetIndex(), e.GetTerm(), index)
+			return invalidMessage("entry %d of term %d, %d was to follow", e.GetIndex(), e.GetTerm(), index)
 		}
 		term = e.GetTerm()
 		switch e.GetType() {
 		case pb.EntryNormal:
 		case pb.EntryConfChangeV2:
 			if err := proto.Unmarshal(e.GetData(), &pb.ConfChangeV2{}); err != nil {
-				return bad("change of the configuration: %v", err)
+				return invalidMessage("change of the configuration: %v", err)
 			}
 		default:
-			return bad("entry of type %s", e.GetType())
+			return invalidMessage("entry of type %s", e.GetType())
 		}
 	}
 	return nil
 }
 
-func admitSnapshot(m *pb.Message) error {
+func validateSnapshot(m *pb.Message) error {
 	meta := m.GetSnapshot().GetMetadata()
 	if meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() {
-		return bad("snapshot at %d of term %d", meta.GetIndex(), meta.GetTerm())
+		return invalidMessage("snapshot at %d of term %d", meta.GetIndex(), meta.GetTerm())
 	}
 	return confOf(meta.GetConfState()).check()
 }

@@ -140,11 +140,11 @@ func (w *world) pick() *node { return w.nodes[w.ids[w.rnd.IntN(len(w.ids))]] }
 // start starts a node from its disk.
 func (n *node) start(bootstrap bool) {
 	w := n.w
-	log, err := wal.Open(n.fs, wal.Options{Segment: 2000})
+	log, err := wal.Open(n.fs, wal.Options{SegmentSize: 2000})
 	if err != nil {
 		w.fail("node %d: %v", n.id, err)
 	}
-	w.stats.Torn += int(min(log.Stats().Cut, 1))
+	w.stats.Torn += int(min(log.Stats().Truncated, 1))
 	state, err := log.Load(3)
 	n.m = &machine{w: w}
 	if bootstrap && err == nil {
@@ -165,7 +165,7 @@ func (n *node) start(bootstrap bool) {
 // crash loses the node's memory and what its disk had not synced.
 func (n *node) crash() {
 	n.w.stats.Crashes++
-	n.fs = n.fs.Crash(n.w.rnd.Uint64())
+	n.fs = n.fs.AfterPowerLoss(n.w.rnd.Uint64())
 	n.r, n.log, n.m = nil, nil, nil
 }
 
@@ -174,19 +174,19 @@ func (n *node) work() {
 	w := n.w
 	for n.r != nil && n.r.HasReady() {
 		rd := n.r.Ready()
-		w.send(n.id, rd.Now)
+		w.send(n.id, rd.BeforeSave)
 		if w.chance(w.f.crash) {
 			n.crash()
 			return
 		}
-		if rd.Saves && !n.save(&rd.Save) {
+		if rd.NeedsSave && !n.save(&rd.Save) {
 			return
 		}
 		if w.chance(w.f.crash) {
 			n.crash()
 			return
 		}
-		w.send(n.id, rd.Later)
+		w.send(n.id, rd.AfterSave)
 		done, err := n.r.Advance()
 		if err != nil {
 			w.fail("node %d: %v", n.id, err)

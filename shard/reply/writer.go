@@ -27,7 +27,7 @@ type Writer struct {
 	After uint64
 	// Lent, if not nil, takes large strings where a step only reads them, instead of copies. They
 	// are the shard's memory, and valid until the program's next write.
-	Lent *[][]byte
+	Borrowed *[][]byte
 	Budget
 }
 

@@ -36,38 +36,38 @@ func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 }
 
 // Limit counts down draws with repetition.
-type Limit struct {
+type Draws struct {
 	out  *reply.Writer
 	left int
 }
 
 // drawAsReads is how many elements are read in sequence in the time that a draw from a listpack takes.
-const drawAsReads = 16
+const drawCost = 16
 
 // Start returns the Limit for n draws, or for the part of them that c.Slice asks for. If ok is false, the command must
 // return: either the error has been written, or it takes too long for an event loop and runs again in slices. The
 // caller writes the header of the reply only if c.Slice.Begins.
-func Start(c *engine.Ctx, n int64) (l Limit, ok bool) {
+func Start(c *engine.Ctx, n int64) (l Draws, ok bool) {
 	if n > MaxDraws {
 		c.Out.Error(reply.ErrOutOfRange)
 		return l, false
 	}
-	if c.Long(int(n) * drawAsReads) {
+	if c.ExceedsBudget(int(n) * drawCost) {
 		return l, false
 	}
 	_, count := c.Slice.Window(int(n))
-	return Limit{out: c.Out, left: count}, true
+	return Draws{out: c.Out, left: count}, true
 }
 
 // Next reports whether another element should be drawn.
-func (l *Limit) Next() bool {
+func (l *Draws) Next() bool {
 	l.left--
 	return l.left >= 0 && !l.out.Exceeded()
 }
 
 // Few tells whether n distinct elements of size are better drawn than chosen by
 // a walk.
-func Few(n, size int) bool { return n <= size/drawFactor }
+func PreferDraws(n, size int) bool { return n <= size/drawFactor }
 
 // Chooser picks elements in one walk over a collection.
 type Chooser struct {
@@ -79,14 +79,14 @@ type Chooser struct {
 func Choose(r *rng.Rand, n, size int) Chooser { return Chooser{rand: r, left: size, need: n} }
 
 // Take tells whether the walk's next element is one of the chosen.
-func (c *Chooser) Take() bool {
+func (c *Chooser) Select() bool {
 	if c.need == 0 {
 		return false
 	}
-	taken := c.rand.Intn(c.left) < c.need
+	selected := c.rand.Intn(c.left) < c.need
 	c.left--
-	if taken {
+	if selected {
 		c.need--
 	}
-	return taken
+	return selected
 }

@@ -14,7 +14,7 @@ func TestChooser(t *testing.T) {
 	for range rounds {
 		c, taken := sample.Choose(r, n, size), 0
 		for i := range size {
-			if c.Take() {
+			if c.Select() {
 				times[i]++
 				taken++
 			}
@@ -35,11 +35,11 @@ func TestChooser(t *testing.T) {
 func TestChooserAll(t *testing.T) {
 	c := sample.Choose(rng.New(1), 4, 4)
 	for range 4 {
-		if !c.Take() {
+		if !c.Select() {
 			t.Fatal("not all of 4 are chosen when 4 are wanted")
 		}
 	}
-	if c.Take() {
+	if c.Select() {
 		t.Error("a fifth is chosen")
 	}
 }

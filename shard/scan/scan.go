@@ -53,7 +53,7 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 		case i+1 == len(c.Args):
 			c.Out.Error(reply.ErrSyntax)
 			return o, false
-		case c.Is(i, "COUNT"):
+		case c.ArgIs(i, "COUNT"):
 			if o.Count, ok = c.Int(i + 1); !ok {
 				return o, false
 			}
@@ -61,7 +61,7 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 				c.Out.Error(reply.ErrSyntax)
 				return o, false
 			}
-		case c.Is(i, "MATCH"):
+		case c.ArgIs(i, "MATCH"):
 			if o.pattern = c.Args[i+1]; glob.TooComplex(o.pattern) {
 				c.Out.Error(reply.ErrPatternTooComplex)
 				return o, false

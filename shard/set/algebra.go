@@ -9,21 +9,21 @@ import (
 // Names of the steps that set algebra is composed of.
 const (
 	// Few takes a key and a number, and replies with the members if there are no more than that, else with their number.
-	Few = "~sfew"
+	SmallMembersStep = "~sfew"
 	// Inter takes a key and Members, and replies with those that are in the set.
-	Inter = "~sinter"
+	InterStep = "~sinter"
 	// Diff takes a key and Members, and replies with those that are not.
-	Diff = "~sdiff"
+	DiffStep = "~sdiff"
 	// Store takes a key, Members and the name of an event. The set of the Members
 	// replaces whatever the key had; the reply is their number.
-	Store = "~sstore"
+	StoreStep = "~sstore"
 	// Extend takes a key and Members, and adds them to the set that Store has made in the same saga. The reply is how
 	// many it has then.
-	Extend = "~sextend"
+	ExtendStep = "~sextend"
 )
 
 var interSpec = command.Spec{
-	Name:   Inter,
+	Name:   InterStep,
 	Number: 301,
 	Arity:  3,
 	Flags:  command.ReadOnly | command.Internal,
@@ -32,7 +32,7 @@ var interSpec = command.Spec{
 }
 
 var smallMembersSpec = command.Spec{
-	Name:   Few,
+	Name:   SmallMembersStep,
 	Number: 412,
 	Arity:  3,
 	Flags:  command.ReadOnly | command.Internal,
@@ -41,7 +41,7 @@ var smallMembersSpec = command.Spec{
 }
 
 var diffSpec = command.Spec{
-	Name:   Diff,
+	Name:   DiffStep,
 	Number: 298,
 	Arity:  3,
 	Flags:  command.ReadOnly | command.Internal,
@@ -50,7 +50,7 @@ var diffSpec = command.Spec{
 }
 
 var storeSpec = command.Spec{
-	Name:   Store,
+	Name:   StoreStep,
 	Number: 304,
 	Arity:  4,
 	Flags:  command.Write | command.DenyOOM | command.Internal,
@@ -59,7 +59,7 @@ var storeSpec = command.Spec{
 }
 
 var extendSpec = command.Spec{
-	Name:   Extend,
+	Name:   ExtendStep,
 	Number: 460,
 	Arity:  3,
 	Flags:  command.Write | command.DenyOOM | command.Internal,
@@ -67,12 +67,12 @@ var extendSpec = command.Spec{
 	Route:  command.RouteSingle,
 }
 
-func few(c *engine.Ctx) {
+func smallMembers(c *engine.Ctx) {
 	s, ok := find(c)
 	if !ok {
 		return
 	}
-	if most, _ := num.ParseInt(c.Args[2]); int64(s.Len()) > most { // a program's number
+	if limit, _ := num.ParseInt(c.Args[2]); int64(s.Len()) > limit { // a program's number
 		c.Out.Int(int64(s.Len()))
 		return
 	}
@@ -85,16 +85,16 @@ func inter(c *engine.Ctx) { filter(c, true) }
 func diff(c *engine.Ctx) { filter(c, false) }
 
 // filter replies with the Members whose presence in the set is in.
-func filter(c *engine.Ctx, in bool) {
+func filter(c *engine.Ctx, keepPresent bool) {
 	s, ok := find(c)
 	if !ok {
 		return
 	}
 	members := Members(c.Args[2]).Parse()
-	found := Build(c.Out.Buf, members.Left)
+	found := NewBuilder(c.Out.Buf, members.Left)
 	for members.Left > 0 {
 		member, encoded := members.Next()
-		if s.Has(member) == in {
+		if s.Has(member) == keepPresent {
 			found.Add(encoded)
 		}
 	}
@@ -113,7 +113,7 @@ func store(c *engine.Ctx) {
 		return
 	}
 	s := At(c.KS, &c.Key, 0)
-	s.fill(c, members)
+	s.addAll(c, members)
 	s.put(r, 0)
 	c.Changed(engine.NotifySet, string(c.Args[3]))
 	c.Out.Int(int64(s.Len()))
@@ -121,14 +121,14 @@ func store(c *engine.Ctx) {
 
 func extend(c *engine.Ctx) {
 	s := At(c.KS, &c.Key, c.KS.Peek(&c.Key))
-	s.fill(c, Members(c.Args[2]).Parse())
+	s.addAll(c, Members(c.Args[2]).Parse())
 	s.store()
 	c.Changed(0, "")
 	c.Out.Int(int64(s.Len()))
 }
 
 // fill adds members; store or put must follow.
-func (s *Set) fill(c *engine.Ctx, members Reader) {
+func (s *Set) addAll(c *engine.Ctx, members Reader) {
 	for members.Left > 0 {
 		member, _ := members.Next()
 		s.add(c.Cfg.SetMaxIntset, member)

@@ -22,11 +22,11 @@ func TestFilterSteps(t *testing.T) {
 				t.Errorf("table %v: %q = %s, want %s", table, words, got, want)
 			}
 		}
-		check("*2 $1 3 $1 1", set.Inter, "s", in)
-		check("*0", set.Inter, "none", in)
-		check("*3 $1 5 $1 a $2 01", set.Diff, "s", in)
-		check("*5 $1 5 $1 3 $1 a $1 1 $2 01", set.Diff, "none", in)
-		check("*0", set.Inter, "s", encode())
+		check("*2 $1 3 $1 1", set.InterStep, "s", in)
+		check("*0", set.InterStep, "none", in)
+		check("*3 $1 5 $1 a $2 01", set.DiffStep, "s", in)
+		check("*5 $1 5 $1 3 $1 a $1 1 $2 01", set.DiffStep, "none", in)
+		check("*0", set.InterStep, "s", encode())
 	}
 }
 
@@ -34,17 +34,17 @@ func TestStoreStep(t *testing.T) {
 	h := newHarness(t)
 	h.Do("SET d v PX 1000")
 	h.Events = nil
-	if got := h.DoArgs(set.Store, "d", encode("2", "1", "2"), "sunionstore"); got != ":2" {
+	if got := h.DoArgs(set.StoreStep, "d", encode("2", "1", "2"), "sunionstore"); got != ":2" {
 		t.Errorf("store replies %s", got)
 	}
 	h.Expect("SMEMBERS d", "*2 $1 1 $1 2")
 	h.ExpectEvents("sunionstore d")
 	h.Now += 1000 // the expiry went with the old value
 	h.Expect("SCARD d", ":2")
-	if got := h.DoArgs(set.Store, "d", encode(), "sunionstore"); got != ":0" {
+	if got := h.DoArgs(set.StoreStep, "d", encode(), "sunionstore"); got != ":0" {
 		t.Errorf("store of nothing replies %s", got)
 	}
-	h.DoArgs(set.Store, "none", encode(), "sunionstore")
+	h.DoArgs(set.StoreStep, "none", encode(), "sunionstore")
 	h.ExpectEvents("del d")
 	if got := h.Snapshot(); got != "" {
 		t.Errorf("left: %s", got)
@@ -54,7 +54,7 @@ func TestStoreStep(t *testing.T) {
 // TestBuilder tries numbers whose headers are as long as announced, or shorter.
 func TestBuilder(t *testing.T) {
 	for _, c := range []struct{ most, n int }{{0, 0}, {5, 5}, {10, 9}, {10, 10}, {100000, 3}, {1 << 40, 12}} {
-		b := set.Build([]byte("before"), c.most)
+		b := set.NewBuilder([]byte("before"), c.most)
 		want := fmt.Sprintf("before~%d\r\n", c.n)
 		for i := range c.n {
 			if i%2 == 0 {
@@ -93,7 +93,7 @@ func TestExistingMembersDoNotAllocate(t *testing.T) {
 		addMany(h, prefix, 300)
 		for _, words := range [][]string{
 			{"SADD", "s", prefix + "5"}, {"SISMEMBER", "s", prefix + "5"}, {"SMISMEMBER", "s", prefix + "5", "z"},
-			{"SCARD", "s"}, {"SREM", "s", "z"}, {set.Inter, "s", encode(prefix+"1", "z")},
+			{"SCARD", "s"}, {"SREM", "s", "z"}, {set.InterStep, "s", encode(prefix+"1", "z")},
 		} {
 			var args [][]byte
 			for _, w := range words {

@@ -39,13 +39,13 @@ func (s *Set) add(maxInts int, member []byte) bool {
 			return false
 		case ok && s.Len() < min(maxInts, intset.MaxLen):
 			s.edit()
-			s.ints, _ = intset.Set(s.ks.Spacious(s.ints, s.ints.Growth(v))).Add(v)
+			s.ints, _ = intset.Set(s.ks.GrowPacked(s.ints, s.ints.Growth(v))).Add(v)
 			return true
 		}
-		s.enlarge()
+		s.convertToDict()
 	}
 	if s.ref == 0 {
-		return s.dict.Fill(member, nil)
+		return s.dict.AddUnobserved(member, nil)
 	}
 	return s.dict.Add(member, nil)
 }
@@ -72,13 +72,13 @@ func (s *Set) edit() {
 	case s.ref != 0:
 		s.ints = s.ks.EditPacked(s.key, s.ref)
 	default:
-		s.ints = intset.Init(s.ks.Spacious(nil, firstBytes))
+		s.ints = intset.Init(s.ks.GrowPacked(nil, initialIntsetBytes))
 	}
 	s.edited = true
 }
 
 // firstBytes is room for most sets of integers when they are made.
-const firstBytes = 512
+const initialIntsetBytes = 512
 
 // store ends the changes of the array, and makes the key if there is none.
 func (s *Set) store() {
@@ -102,14 +102,14 @@ func (s *Set) put(r data.Ref, expiry int64) {
 }
 
 // enlarge makes a table of the array.
-func (s *Set) enlarge() {
+func (s *Set) convertToDict() {
 	d := keyspace.NewDict(s.ks, keyspace.Set)
-	s.Each(func(member []byte) bool { return d.Fill(member, nil) })
+	s.Each(func(member []byte) bool { return d.AddUnobserved(member, nil) })
 	if s.ref != 0 {
 		if !s.edited { // so that it can be undone
 			s.edit()
 		}
-		s.ref = s.ks.Enlarge(s.key, s.ref, d)
+		s.ref = s.ks.ConvertToObject(s.key, s.ref, d)
 	}
 	s.ints, s.dict, s.edited = nil, d, false
 }

@@ -9,7 +9,7 @@ import (
 var Commands = []engine.Command{
 	{Spec: &diffSpec, Run: diff},
 	{Spec: &extendSpec, Run: extend},
-	{Spec: &smallMembersSpec, Run: few},
+	{Spec: &smallMembersSpec, Run: smallMembers},
 	{Spec: &interSpec, Run: inter},
 	{Spec: &saddSpec, Run: sadd},
 	{Spec: &scardSpec, Run: scard},

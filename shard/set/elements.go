@@ -6,12 +6,12 @@ import (
 )
 
 // scanned is how many members are met between two looks at the size of a reply.
-const scanned = 1024
+const scanBatch = 1024
 
 // WriteSome appends about n members from position at on, 0 at first, until they have
 // about limit bytes, and returns how many. next is 0 at the end. Positions hold as long
 // as the set is not changed.
-func (s *Set) WriteSome(w *reply.Writer, at uint64, n, limit int) (written int, next uint64) {
+func (s *Set) WriteChunk(w *reply.Writer, at uint64, n, limit int) (written int, next uint64) {
 	if s.dict == nil {
 		for i := int(at); i < s.ints.Len(); i++ {
 			if written == n {
@@ -24,7 +24,7 @@ func (s *Set) WriteSome(w *reply.Writer, at uint64, n, limit int) (written int, 
 	}
 	from := len(w.Buf)
 	for written < n && len(w.Buf)-from < limit {
-		to, done := s.dict.Table().Scan(s.ks.Arena, s.ks.Hasher(), at, min(n-written, scanned), func(r data.Ref) {
+		to, done := s.dict.Table().Scan(s.ks.Arena, s.ks.Hasher(), at, min(n-written, scanBatch), func(r data.Ref) {
 			w.Bulk(s.ks.Arena.Key(r))
 			written++
 		})

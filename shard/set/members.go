@@ -7,7 +7,7 @@ import "strconv"
 type Members []byte
 
 // headerMost is the longest header of an array: kind, digits, line break.
-const headerMost = 1 + 20 + 2
+const maxHeaderBytes = 1 + 20 + 2
 
 // Parse returns how many members there are, and a reader of them.
 func (m Members) Parse() Reader {
@@ -35,19 +35,19 @@ func (r *Reader) Next() (member, encoded []byte) {
 }
 
 // Slices calls f with the members in arrays of their own, of at most n members and about limit bytes. f keeps none of them.
-func (m Members) Slices(n, limit int, f func(Members)) {
+func (m Members) EachChunk(n, maxBytes int, f func(Members)) {
 	r, part := m.Parse(), []byte(nil)
-	if r.Left <= n && len(m) <= limit {
+	if r.Left <= n && len(m) <= maxBytes {
 		f(m)
 		return
 	}
 	for r.Left > 0 {
-		from, most, members := r.rest, min(n, r.Left), 0
-		for members < most && len(from)-len(r.rest) < limit {
+		from, maxMembers, members := r.rest, min(n, r.Left), 0
+		for members < maxMembers && len(from)-len(r.rest) < maxBytes {
 			r.Next()
 			members++
 		}
-		b := Build(part[:0], members)
+		b := NewBuilder(part[:0], members)
 		b.AddAll(members, from[:len(from)-len(r.rest)])
 		part = b.End('*')
 		f(part)
@@ -71,14 +71,14 @@ type Builder struct {
 }
 
 // Build begins an array of at most most members behind dst.
-func Build(dst []byte, most int) Builder {
+func NewBuilder(dst []byte, limit int) Builder {
 	b := Builder{start: len(dst)}
-	b.head = 1 + digits(most) + 2
+	b.head = 1 + digits(limit) + 2
 	b.buf = append(dst, zeros[:b.head]...)
 	return b
 }
 
-var zeros [headerMost]byte
+var zeros [maxHeaderBytes]byte
 
 // Add appends a member in its encoding.
 func (b *Builder) Add(encoded []byte) {
@@ -94,7 +94,7 @@ func (b *Builder) AddAll(n int, encoded []byte) {
 
 // At returns the bytes from the array's beginning on; offsets in them are good
 // until End.
-func (b *Builder) At() []byte { return b.buf[b.start:] }
+func (b *Builder) Bytes() []byte { return b.buf[b.start:] }
 
 // End writes the header, of kind '*' or '~', and returns dst with the array.
 func (b *Builder) End(kind byte) []byte {

@@ -25,21 +25,21 @@ var smembersSpec = command.Spec{
 
 func smembers(c *engine.Ctx) {
 	s, ok := find(c)
-	if !ok || c.Long(s.Len()) {
+	if !ok || c.ExceedsBudget(s.Len()) {
 		return
 	}
-	if c.Slice.Begins() {
+	if c.Slice.IsFirst() {
 		c.Out.Set(s.Len())
 	}
 	if c.Slice != nil {
-		_, c.Slice.Next = s.WriteSome(c.Out, c.Slice.From, c.Slice.Most, partBytes)
+		_, c.Slice.Next = s.WriteChunk(c.Out, c.Slice.From, c.Slice.MaxElements, maxChunkBytes)
 		return
 	}
 	writeAll(c, &s)
 }
 
 // partBytes is about how many bytes a part of a reply has at most.
-const partBytes = 1 << 20
+const maxChunkBytes = 1 << 20
 
 // writeAll appends every member.
 func writeAll(c *engine.Ctx, s *Set) {

@@ -16,7 +16,7 @@ var spopSpec = command.Spec{
 	Summary:    "Takes random members out of a set",
 	Complexity: "O(1) without a count, else O(N), N the count",
 	Arity:      -2,
-	Flags:      command.Write | command.Fast | command.Varies,
+	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatSet,
 	Keys:       command.Key1(command.RW | command.Access | command.Delete),
 	Tips:       []string{"nondeterministic_output"},
@@ -88,7 +88,7 @@ func spopCount(c *engine.Ctx) {
 			s.popRandom(c)
 		}
 	default:
-		s.popMost(c, int(n))
+		s.popByRebuilding(c, int(n))
 	}
 }
 
@@ -102,12 +102,12 @@ func (s *Set) popRandom(c *engine.Ctx) {
 // popMost replies with n random members and makes a set of the others the value
 // of the key. As in Redis that set may be of integers alone
 // where the old one was not.
-func (s *Set) popMost(c *engine.Ctx, n int) {
+func (s *Set) popByRebuilding(c *engine.Ctx, n int) {
 	c.Out.Set(n)
 	rest := At(c.KS, &c.Key, 0)
 	chooser := sample.Choose(c.Rand, n, s.Len())
 	s.Each(func(member []byte) bool {
-		if chooser.Take() {
+		if chooser.Select() {
 			c.Out.Bulk(member)
 		} else {
 			rest.add(c.Cfg.SetMaxIntset, member)

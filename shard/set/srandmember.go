@@ -16,7 +16,7 @@ var srandmemberSpec = command.Spec{
 	Summary:    "Random members of a set, which stay in it",
 	Complexity: "O(1) without a count, else O(N), N the count without its sign",
 	Arity:      -2,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatSet,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},
@@ -61,7 +61,7 @@ func srandmemberCount(c *engine.Ctx) {
 	case !s.Exists() || n == 0:
 		c.Out.Array(0)
 	case !distinct:
-		s.writeDraws(c, n)
+		s.writeWithRepeats(c, n)
 	case n >= int64(s.Len()):
 		c.Out.Array(s.Len())
 		writeAll(c, &s)
@@ -71,12 +71,12 @@ func srandmemberCount(c *engine.Ctx) {
 }
 
 // writeDraws writes n members with repetition.
-func (s *Set) writeDraws(c *engine.Ctx, n int64) {
+func (s *Set) writeWithRepeats(c *engine.Ctx, n int64) {
 	l, ok := sample.Start(c, n)
 	if !ok {
 		return
 	}
-	if c.Slice.Begins() {
+	if c.Slice.IsFirst() {
 		c.Out.Array(int(n))
 	}
 	for l.Next() {
@@ -87,7 +87,7 @@ func (s *Set) writeDraws(c *engine.Ctx, n int64) {
 // writeDistinct writes n different members, fewer than there are.
 func (s *Set) writeDistinct(c *engine.Ctx, n int) {
 	c.Out.Array(n)
-	if s.dict != nil && sample.Few(n, s.Len()) {
+	if s.dict != nil && sample.PreferDraws(n, s.Len()) {
 		next := c.Rand.Uint64
 		drawn := make(map[data.Ref]bool, n) // asked only, never walked over
 		for len(drawn) < n {
@@ -100,7 +100,7 @@ func (s *Set) writeDistinct(c *engine.Ctx, n int) {
 	}
 	chooser := sample.Choose(c.Rand, n, s.Len())
 	s.Each(func(member []byte) bool {
-		if chooser.Take() {
+		if chooser.Select() {
 			c.Out.Bulk(member)
 		}
 		return true

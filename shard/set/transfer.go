@@ -9,6 +9,6 @@ import (
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool { return intset.Valid(content) && intset.Set(content).Len() > 0 },
-		Table:  func(ks *keyspace.Keyspace) keyspace.Named { return keyspace.NewDict(ks, keyspace.Set) },
+		Table:  func(ks *keyspace.Keyspace) keyspace.NamedObject { return keyspace.NewDict(ks, keyspace.Set) },
 	}
 }

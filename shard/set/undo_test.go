@@ -82,7 +82,7 @@ func TestRollbackProperty(t *testing.T) {
 			rt.Fatalf("%d bytes in the arena after rollback, %d before", got, used)
 		}
 		h.Engine.KS.Flush(0)
-		for h.Engine.KS.Garbage() {
+		for h.Engine.KS.HasGarbage() {
 			h.Engine.KS.Collect(1000)
 		}
 		if got := h.Engine.KS.Arena.Used(); got != 0 {
@@ -92,7 +92,7 @@ func TestRollbackProperty(t *testing.T) {
 }
 
 func collect(h *enginetest.Harness) {
-	for h.Engine.KS.Garbage() {
+	for h.Engine.KS.HasGarbage() {
 		h.Engine.KS.Collect(1000)
 	}
 }

@@ -10,10 +10,10 @@ import (
 const (
 	// few keys are all compared after each command, more of them after each allEvery; else
 	// those are that the record is about.
-	few      = 64
-	allEvery = 512
+	compareAllBelow    = 64
+	compareAllInterval = 512
 	// short is how many elements, or bytes, values have that are compared so often.
-	short = 256
+	maxComparedLen = 256
 )
 
 // Shadow implements engine.Recorder.
@@ -38,8 +38,8 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 		s.recorder.Close()
 		s.copy.Close()
 	}
-	_, _, seed := ks.Origin()
-	s.ks, s.copy = ks, ks.Successor(seed)
+	_, _, seed := ks.Params()
+	s.ks, s.copy = ks, ks.NewReplacement(seed)
 	s.copy.Advance(ks.Now())
 	s.recorder, s.in = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
 	s.recorder.PatchFrom = 1 // so that all changes of small collections check patches
@@ -50,12 +50,12 @@ func (s *Shadow) Done() {
 	if s.failed || s.ks == nil {
 		return
 	}
-	var about []keyspace.Key
-	s.recorder.Touched(func(k *keyspace.Key) { about = append(about, *k) })
-	record := s.recorder.Cut()
+	var touched []keyspace.Key
+	s.recorder.EachTouched(func(k *keyspace.Key) { touched = append(touched, *k) })
+	record := s.recorder.Drain()
 	if len(record) > 0 {
 		if err := s.in.Apply(record); err != nil {
-			s.differ(err.Error())
+			s.report(err.Error())
 			return
 		}
 		s.in.Finish()
@@ -64,25 +64,25 @@ func (s *Shadow) Done() {
 	for db := range keyspace.Databases {
 		keys += s.ks.Len(db)
 	}
-	if s.records++; keys <= few || s.records%allEvery == 0 {
-		s.differ(s.ks.Differences(s.copy, short))
+	if s.records++; keys <= compareAllBelow || s.records%compareAllInterval == 0 {
+		s.report(s.ks.Differences(s.copy, maxComparedLen))
 		return
 	}
-	for i := range about {
-		s.differ(s.ks.Difference(s.copy, &about[i], short))
+	for i := range touched {
+		s.report(s.ks.Difference(s.copy, &touched[i], maxComparedLen))
 	}
 }
 
 // Compare compares all keys, and all of them.
 func (s *Shadow) Compare() {
 	if s.Done(); !s.failed && s.ks != nil {
-		s.differ(s.ks.Differences(s.copy, math.MaxInt))
+		s.report(s.ks.Differences(s.copy, math.MaxInt))
 	}
 }
 
-func (s *Shadow) differ(how string) {
-	if how != "" && !s.failed {
+func (s *Shadow) report(diff string) {
+	if diff != "" && !s.failed {
 		s.failed = true
-		s.fail(fmt.Sprintf("a copy of the shard that was given all records is not equal to it: %s", how))
+		s.fail(fmt.Sprintf("a copy of the shard that was given all records is not equal to it: %s", diff))
 	}
 }

@@ -22,39 +22,39 @@ import (
 // from the last one down if down is 1; a set is always read whole, in its own order. An
 // answer has about most elements, and the next one begins at Part.Next of this one.
 // Without a key there is no answer at all.
-const Elements = "~elements"
+const ElementsStep = "~elements"
 
 var elementsSpec = command.Spec{
-	Name: Elements, Number: 273, Group: command.GroupGeneric, Arity: 7, Flags: command.ReadOnly | command.Internal,
+	Name: ElementsStep, Number: 273, Group: command.GroupGeneric, Arity: 7, Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,
 }
 
 // partBytes is how large an answer may be when it still gets another element, or some
 // of a set.
-const partBytes = 4 << 20
+const maxChunkBytes = 4 << 20
 
 // Commands are the commands of this package.
 var Commands = []engine.Command{{Spec: &elementsSpec, Run: elements}}
 
 // Part is what an answer to ~elements begins with; behind it are the elements, as bulk
 // strings.
-type Part struct {
+type ChunkHeader struct {
 	Kind     keyspace.Kind
 	Elements int    // in this answer
 	Next     uint64 // where to go on, 0: nowhere
 	Len      int    // of the value
 }
 
-const partHead = 1 + 3*8 // bytes
+const chunkHeaderBytes = 1 + 3*8 // bytes
 
 // ReadPart splits an answer, which is neither empty nor an error.
-func ReadPart(out []byte) (p Part, elements []byte) {
+func ParseChunk(out []byte) (p ChunkHeader, elements []byte) {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(out[1+8*i:]) }
-	return Part{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))}, out[partHead:]
+	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))}, out[chunkHeaderBytes:]
 }
 
-func (p Part) put(head []byte) {
+func (p ChunkHeader) put(head []byte) {
 	head[0] = byte(p.Kind)
 	for i, v := range []uint64{uint64(p.Elements), p.Next, uint64(p.Len)} {
 		binary.LittleEndian.PutUint64(head[1+8*i:], v)
@@ -66,7 +66,7 @@ type sequence interface {
 	Len() int
 	// WriteElements appends at most n elements from place at on, counted from the end
 	// if down, until they have limit bytes, and returns how many.
-	WriteElements(w *reply.Writer, at, n int, down bool, limit int) int
+	WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) int
 }
 
 func elements(c *engine.Ctx) {
@@ -78,7 +78,7 @@ func elements(c *engine.Ctx) {
 	if r == 0 {
 		return
 	}
-	p, start := Part{Kind: c.KS.Kind(r)}, len(c.Out.Buf)
+	p, start := ChunkHeader{Kind: c.KS.Kind(r)}, len(c.Out.Buf)
 	switch p.Kind {
 	case keyspace.List:
 		l := list.At(c.KS, &c.Key, r)
@@ -90,7 +90,7 @@ func elements(c *engine.Ctx) {
 		s := set.At(c.KS, &c.Key, r)
 		p.Len = s.Len()
 		begin(c, min(p.Len, int(arg[1])))
-		p.Elements, p.Next = s.WriteSome(c.Out, uint64(arg[0]), int(arg[1]), partBytes)
+		p.Elements, p.Next = s.WriteChunk(c.Out, uint64(arg[0]), int(arg[1]), maxChunkBytes)
 	default:
 		c.Out.Error(reply.ErrWrongType)
 		return
@@ -99,25 +99,25 @@ func elements(c *engine.Ctx) {
 }
 
 // usualElement is how many bytes most elements take at most, of those that are many.
-const usualElement = 12
+const typicalElementBytes = 12
 
 // begin leaves room for the head of an answer, and makes some for n elements.
 func begin(c *engine.Ctx, n int) {
-	c.Out.Buf = slices.Grow(c.Out.Buf, partHead+n*usualElement)
-	c.Out.Buf = append(c.Out.Buf, make([]byte, partHead)...)
+	c.Out.Buf = slices.Grow(c.Out.Buf, chunkHeaderBytes+n*typicalElementBytes)
+	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
 }
 
 // read writes what the arguments, all behind the key, ask for of a sequence.
-func (p *Part) read(c *engine.Ctx, from sequence, arg [5]int64) {
-	at, most, skip, count, down := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
+func (p *ChunkHeader) read(c *engine.Ctx, from sequence, arg [5]int64) {
+	at, maxElements, skip, count, reverse := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
 	p.Len = from.Len()
 	left := max(int64(p.Len)-skip, 0)
 	if count >= 0 {
 		left = min(left, count)
 	}
-	begin(c, int(max(min(left-at, most), 0)))
+	begin(c, int(max(min(left-at, maxElements), 0)))
 	if left > at {
-		p.Elements = from.WriteElements(c.Out, int(skip+at), int(min(left-at, most)), down, partBytes)
+		p.Elements = from.WriteElements(c.Out, int(skip+at), int(min(left-at, maxElements)), reverse, maxChunkBytes)
 	}
 	if next := at + int64(p.Elements); next < left {
 		p.Next = uint64(next)

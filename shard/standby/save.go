@@ -15,7 +15,7 @@ import (
 const saveChunk = 64 << 10
 
 // saving is a shard that is being saved.
-type saving struct {
+type saveState struct {
 	shard int
 	epoch uint64
 	data  *replay.Data
@@ -23,15 +23,15 @@ type saving struct {
 }
 
 // Sagas returns a frame with all that is known of sagas.
-func (s *Standby) Sagas() []byte {
-	return append(head(nil, frameSagas, s.position), s.log.EncodeSagas()...)
+func (s *Standby) SagasFrame() []byte {
+	return append(appendHeader(nil, frameSagas, s.position), s.replay.EncodeSagas()...)
 }
 
 // Unsave makes Save save all shards again. After that, and with Sagas, no frame from before the call is needed.
-func (s *Standby) Unsave() {
+func (s *Standby) MarkUnsaved() {
 	s.endSaving()
-	s.log.MarkUnsaved()
-	for _, d := range s.copies { // the order has no effect
+	s.replay.MarkUnsaved()
+	for _, d := range s.snapshots { // the order has no effect
 		d.Unsaved = true
 	}
 }
@@ -43,18 +43,18 @@ func (s *Standby) Save() (frame []byte, err error) {
 		return nil, s.err
 	}
 	v := s.saving
-	if v == nil || s.log.Data(v.shard, v.epoch) != v.data {
+	if v == nil || s.replay.Data(v.shard, v.epoch) != v.data {
 		return s.beginSaving()
 	}
-	frame = head(nil, frameOwn, 0)
-	s.err = s.log.DoAndWait(v.shard, func() {
+	frame = appendHeader(nil, frameLocal, 0)
+	s.err = s.replay.DoAndWait(v.shard, func() {
 		v.data.Finish()
-		if v.scan.Left() > 0 {
+		if v.scan.Remaining() > 0 {
 			ops, _ := v.scan.Next(saveChunk, false)
-			frame = append(head(frame, frameData, uint64(v.shard)), ops...)
+			frame = append(appendHeader(frame, frameSnapshotData, uint64(v.shard)), ops...)
 			return
 		}
-		frame = head(frame, frameExact, uint64(v.shard), v.epoch, uint64(v.data.KS.Now()), s.position)
+		frame = appendHeader(frame, frameSnapshotEnd, uint64(v.shard), v.epoch, uint64(v.data.KS.Now()), s.position)
 		v.scan.Finish(func(ops []byte) { frame = append(frame, ops...) }) // it is exact, as a copy has no sagas that hold keys
 		v.data.Unsaved = false
 	})
@@ -66,8 +66,8 @@ func (s *Standby) Save() (frame []byte, err error) {
 
 // Unsaved returns how many shards Save has still to save.
 func (s *Standby) UnsavedCount() (count int) {
-	for n, epoch := range s.log.Has() { // the order has no effect
-		if s.log.Data(n, epoch).Unsaved {
+	for n, epoch := range s.replay.Epochs() { // the order has no effect
+		if s.replay.Data(n, epoch).Unsaved {
 			count++
 		}
 	}
@@ -77,12 +77,12 @@ func (s *Standby) UnsavedCount() (count int) {
 // beginSaving returns the first frame of a shard that is not on the disk, nil: all are.
 func (s *Standby) beginSaving() (frame []byte, err error) {
 	s.endSaving()
-	for n, epoch := range s.log.Has() { // any will do
-		if d := s.log.Data(n, epoch); d.Unsaved {
-			s.err = s.log.DoAndWait(n, func() {
+	for n, epoch := range s.replay.Epochs() { // any will do
+		if d := s.replay.Data(n, epoch); d.Unsaved {
+			s.err = s.replay.DoAndWait(n, func() {
 				d.Finish()
-				s.saving = &saving{n, epoch, d, keyspace.NewSnapshotScan(d.KS, nil)}
-				frame = append(head(head(nil, frameOwn, 0), frameBegin, uint64(n)), origin(d.KS.Origin())...)
+				s.saving = &saveState{n, epoch, d, keyspace.NewSnapshotScan(d.KS, nil)}
+				frame = append(appendHeader(appendHeader(nil, frameLocal, 0), frameSnapshotBegin, uint64(n)), encodeParams(d.KS.Params())...)
 			})
 			break
 		}
@@ -92,15 +92,15 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 
 func (s *Standby) endSaving() {
 	if v := s.saving; v != nil {
-		s.saving, s.err = nil, cmp.Or(s.err, s.log.DoAndWait(v.shard, v.scan.Close))
+		s.saving, s.err = nil, cmp.Or(s.err, s.replay.DoAndWait(v.shard, v.scan.Close))
 	}
 }
 
 // Loader makes a Standby of frames that a disk has.
 type Loader struct {
-	s     *Standby
-	until uint64
-	over  bool // records after until have come
+	s         *Standby
+	until     uint64
+	pastLimit bool // records after until have come
 }
 
 // NewLoader returns a Loader that leaves out all that comes after a position of the log; 0: nothing. End must follow.
@@ -112,46 +112,46 @@ func NewLoader(makers *keyspace.Makers, until uint64) *Loader {
 func (l *Loader) Position() uint64 { return l.s.position }
 
 // Anew forgets what has come so far.
-func (l *Loader) Anew() {
-	if !l.over {
+func (l *Loader) Reset() {
+	if !l.pastLimit {
 		l.s.Close()
 		l.s = New(l.s.makers, nil)
 	}
 }
 
 // Handed notes that the owner has given a shard away, as it is now.
-func (l *Loader) Handed(n int) {
-	if !l.over {
-		l.s.log.MarkHandedOff(n)
+func (l *Loader) MarkHandedOff(n int) {
+	if !l.pastLimit {
+		l.s.replay.MarkHandedOff(n)
 	}
 }
 
 // Frame carries out a frame. Nobody may use its memory any more.
-func (l *Loader) Frame(b []byte) error {
+func (l *Loader) Apply(b []byte) error {
 	f, err := parse(b)
-	own := f.kind == frameOwn
-	if err == nil && own {
+	local := f.kind == frameLocal
+	if err == nil && local {
 		f, err = parse(f.body)
 	}
 	switch {
-	case err != nil || l.over:
+	case err != nil || l.pastLimit:
 		return err
 	case f.kind == frameSagas:
 		l.s.position = f.n[0]
-		return l.s.log.RestoreSagas(f.body, f.n[0])
+		return l.s.replay.RestoreSagas(f.body, f.n[0])
 	case f.kind == frameRecords:
-		if l.over = f.n[0] > l.until; l.over {
+		if l.pastLimit = f.n[0] > l.until; l.pastLimit {
 			f.body, f.n[0] = f.body[:uint64(len(f.body))-min(f.n[0]-l.until, uint64(len(f.body)))], l.until
 		}
-	case (f.kind == frameData || f.kind == frameExact) && l.s.copies[source{int(f.n[0]), own}] == nil:
+	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) && l.s.snapshots[snapshotKey{int(f.n[0]), local}] == nil:
 		return nil // its beginning has gone, so the shard was saved again
 	}
-	return l.s.do(&f, own)
+	return l.s.applyFrame(&f, local)
 }
 
 // End returns the Standby. former is that of New. parted is that of replay.Replay.
-func (l *Loader) End(former func(n int, epoch uint64) *keyspace.Keyspace, parted bool) *Standby {
-	l.s.abandon()
-	l.s.log.Former, l.s.log.Parted = former, parted
+func (l *Loader) Finish(promotedData func(n int, epoch uint64) *keyspace.Keyspace, keepHandedOff bool) *Standby {
+	l.s.discardSnapshots()
+	l.s.replay.PromotedData, l.s.replay.KeepHandedOff = promotedData, keepHandedOff
 	return l.s
 }

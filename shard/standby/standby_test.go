@@ -27,13 +27,13 @@ type link struct {
 }
 
 func (l *link) Send(frame []byte) error {
-	if done, err := l.to.Now(frame); done || err != nil {
+	if done, err := l.to.TryApplyInline(frame); done || err != nil {
 		return err
 	}
-	return l.to.Frame(slices.Clone(frame))
+	return l.to.Apply(slices.Clone(frame))
 }
 
-func (l *link) Add(frame []byte) {
+func (l *link) Enqueue(frame []byte) {
 	if err := l.Send(frame); err != nil {
 		l.t.Error(err)
 	}
@@ -46,7 +46,7 @@ func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	here := n.Clients[i].Engine
 	for k, pair := range [][2]*engine.Engine{{here, there.Engine}, {there.Engine, here}} {
 		from, to, number := pair[0], pair[1], number+uint64(k)
-		n.Conclude(true)
+		n.DecideAll(true)
 		from.BeginExport(number)
 		to.BeginImport(number, shard.Makers())
 		from.Seal()
@@ -79,16 +79,16 @@ func TestStandby(t *testing.T) {
 		n := nodetest.New(t, r, log, 3, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
 		work := func(most int) {
 			for range r.IntN(most) {
-				n.Work()
+				n.RandomOp()
 			}
-			log.Pass()
+			log.Flush()
 		}
 		work(2000)
-		n.Conclude(true) // what was prepared before would have to end first, as nothing here ends it while Fill waits
+		n.DecideAll(true) // what was prepared before would have to end first, as nothing here ends it while Fill waits
 		s := standby.New(shard.Makers(), nil)
 		l := &link{t, s}
-		reader := log.Read(func(r *changelog.Reader, records []byte, end uint64) {
-			l.Add(append(standby.RecordsHead(nil, end), records...))
+		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+			l.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
 			r.Commit(end)
 		})
 		load := func() uint64 {
@@ -108,17 +108,17 @@ func TestStandby(t *testing.T) {
 				work(300)
 			}
 		}
-		standby.Forget(log.Last(), l)
+		standby.SendExpireOutcomes(log.Last(), l)
 		work(50)
-		n.Conclude(false)
+		n.DecideAll(false)
 		for at := range directory.SlotCount / 16 {
-			standby.Compare(n.Shards[at%3], 16*at+int(seed%16), log, l)
+			standby.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
 		}
 		work(50)
 		reader.Close()
-		all, err := s.Take()
-		if err != nil || s.Differs.Load() {
-			t.Fatalf("seed %d: %v, differs: %v", seed, err, s.Differs.Load())
+		all, err := s.Finish()
+		if err != nil || s.Diverged.Load() {
+			t.Fatalf("seed %d: %v, differs: %v", seed, err, s.Diverged.Load())
 		}
 		var prepared []changelog.Saga
 		for _, p := range all.Prepared {
@@ -127,7 +127,7 @@ func TestStandby(t *testing.T) {
 		if want := n.Prepared(); !slices.Equal(prepared, want) {
 			t.Errorf("seed %d: prepared are %v, not %v", seed, prepared, want)
 		}
-		n.Conclude(false)
+		n.DecideAll(false)
 		for i, c := range n.Clients {
 			if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" || all.Shards[i].Epoch != c.Engine.Epoch() {
 				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, all.Shards[i].Epoch, d)

@@ -24,13 +24,13 @@ func (o *expireOption) parse(c *engine.Ctx, i int) bool {
 	}
 	var next expireOption
 	switch {
-	case c.Is(i, "EX"):
+	case c.ArgIs(i, "EX"):
 		next = expireOption{1000, false, c.Args[i+1]}
-	case c.Is(i, "PX"):
+	case c.ArgIs(i, "PX"):
 		next = expireOption{1, false, c.Args[i+1]}
-	case c.Is(i, "EXAT"):
+	case c.ArgIs(i, "EXAT"):
 		next = expireOption{1000, true, c.Args[i+1]}
-	case c.Is(i, "PXAT"):
+	case c.ArgIs(i, "PXAT"):
 		next = expireOption{1, true, c.Args[i+1]}
 	default:
 		return false

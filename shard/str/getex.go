@@ -67,7 +67,7 @@ func getex(c *engine.Ctx) {
 func parseGetex(c *engine.Ctx) (expire expireOption, persist, ok bool) {
 	for i := 2; i < len(c.Args); i++ {
 		switch {
-		case c.Is(i, "PERSIST") && expire.unit == 0:
+		case c.ArgIs(i, "PERSIST") && expire.unit == 0:
 			persist = true
 		case !persist && expire.parse(c, i):
 			i++

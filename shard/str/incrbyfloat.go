@@ -31,13 +31,13 @@ func incrbyfloat(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	was, expiry := []byte("0"), int64(0)
+	old, expiry := []byte("0"), int64(0)
 	if r != 0 {
 		var scratch [maxIntText]byte
-		was, expiry = c.StringBytes(r, &scratch), c.KS.Expiry(r)
+		old, expiry = c.StringBytes(r, &scratch), c.KS.Expiry(r)
 	}
-	var room [64]byte // is enough for most
-	sum, err := num.AddLongDouble(room[:0], was, c.Args[2])
+	var buf [64]byte // is enough for most
+	sum, err := num.AddLongDouble(buf[:0], old, c.Args[2])
 	switch err {
 	case nil:
 	case num.ErrNaNOrInf:

@@ -27,10 +27,10 @@ type lcsMatch struct{ a, b, n int }
 
 // NewLCS returns the command for two strings and its options. It writes the error if they are wrong, or if the table of the
 // two would take more than most bytes.
-func NewLCS(a, b []byte, options [][]byte, most int64, out *reply.Writer) (l *LCS, ok bool) {
+func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l *LCS, ok bool) {
 	l = &LCS{a: a, b: b}
-	if why := l.parse(options); why != "" {
-		out.Error(why)
+	if errReply := l.parse(options); errReply != "" {
+		out.Error(errReply)
 		return nil, false
 	}
 	if len(a) >= math.MaxUint32-1 || len(b) >= math.MaxUint32-1 {
@@ -38,7 +38,7 @@ func NewLCS(a, b []byte, options [][]byte, most int64, out *reply.Writer) (l *LC
 		return nil, false
 	}
 	// Redis's table has 4 bytes a cell; ours is smaller, but the limit is kept.
-	if cells := uint64(len(a)+1) * uint64(len(b)+1); cells > uint64(most)/4 {
+	if cells := uint64(len(a)+1) * uint64(len(b)+1); cells > uint64(maxBytes)/4 {
 		out.Error(errLCSMemory)
 		return nil, false
 	}
@@ -46,34 +46,34 @@ func NewLCS(a, b []byte, options [][]byte, most int64, out *reply.Writer) (l *LC
 }
 
 // Work returns in how many reads of an element's time the command is carried out.
-func (l *LCS) Work() int {
-	const cellsAsRead = 16
-	return len(l.a) * len(l.b) / cellsAsRead
+func (l *LCS) Cost() int {
+	const cellsPerElementCost = 16
+	return len(l.a) * len(l.b) / cellsPerElementCost
 }
 
 // Write writes the reply.
 func (l *LCS) Write(out *reply.Writer) {
-	length, turns := lcsTable(l.a, l.b)
+	length, dirs := lcsTable(l.a, l.b)
 	switch {
 	case l.index:
-		l.writeMatches(out, lcsMatches(l.a, l.b, turns), length)
+		l.writeMatches(out, lcsMatches(l.a, l.b, dirs), length)
 	case l.length:
 		out.Int(int64(length))
 	default:
-		out.Bulk(lcsText(l.a, lcsMatches(l.a, l.b, turns), length))
+		out.Bulk(lcsText(l.a, lcsMatches(l.a, l.b, dirs), length))
 	}
 }
 
 func (l *LCS) parse(options [][]byte) reply.Error {
 	for i := 0; i < len(options); i++ {
 		switch {
-		case engine.IsWord(options[i], "IDX"):
+		case engine.IsKeyword(options[i], "IDX"):
 			l.index = true
-		case engine.IsWord(options[i], "LEN"):
+		case engine.IsKeyword(options[i], "LEN"):
 			l.length = true
-		case engine.IsWord(options[i], "WITHMATCHLEN"):
+		case engine.IsKeyword(options[i], "WITHMATCHLEN"):
 			l.matchLen = true
-		case engine.IsWord(options[i], "MINMATCHLEN") && i+1 < len(options):
+		case engine.IsKeyword(options[i], "MINMATCHLEN") && i+1 < len(options):
 			i++
 			var ok bool
 			if l.minMatch, ok = num.ParseInt(options[i]); !ok {
@@ -91,44 +91,44 @@ func (l *LCS) parse(options [][]byte) reply.Error {
 
 // lcsTurns tells for each pair of prefixes, one bit a pair, whether the walk
 // back from it shortens the first string: the other prefix pair is no longer.
-type lcsTurns struct {
+type lcsDirections struct {
 	bits  []uint64
 	width int
 }
 
-func (t *lcsTurns) set(i, j int) {
+func (t *lcsDirections) set(i, j int) {
 	at := i*t.width + j
 	t.bits[at/64] |= 1 << (at % 64)
 }
 
-func (t *lcsTurns) has(i, j int) bool {
+func (t *lcsDirections) has(i, j int) bool {
 	at := i*t.width + j
 	return t.bits[at/64]>>(at%64)&1 != 0
 }
 
 // lcsTable returns the length of the longest common subsequence and the way to it.
-func lcsTable(a, b []byte) (length int, turns *lcsTurns) {
-	turns = &lcsTurns{bits: make([]uint64, (len(a)*len(b)+63)/64), width: len(b)}
-	above, row := make([]uint32, len(b)+1), make([]uint32, len(b)+1)
+func lcsTable(a, b []byte) (length int, dirs *lcsDirections) {
+	dirs = &lcsDirections{bits: make([]uint64, (len(a)*len(b)+63)/64), width: len(b)}
+	above, current := make([]uint32, len(b)+1), make([]uint32, len(b)+1)
 	for i, x := range a {
 		for j, y := range b {
 			switch {
 			case x == y:
-				row[j+1] = above[j] + 1
-			case above[j+1] > row[j]:
-				row[j+1] = above[j+1]
-				turns.set(i, j)
+				current[j+1] = above[j] + 1
+			case above[j+1] > current[j]:
+				current[j+1] = above[j+1]
+				dirs.set(i, j)
 			default:
-				row[j+1] = row[j]
+				current[j+1] = current[j]
 			}
 		}
-		above, row = row, above
+		above, current = current, above
 	}
-	return int(above[len(b)]), turns
+	return int(above[len(b)]), dirs
 }
 
 // lcsMatches walks back from the ends and returns the common parts, last first.
-func lcsMatches(a, b []byte, turns *lcsTurns) (matches []lcsMatch) {
+func lcsMatches(a, b []byte, dirs *lcsDirections) (matches []lcsMatch) {
 	i, j := len(a), len(b)
 	run := lcsMatch{}
 	for i > 0 && j > 0 {
@@ -141,7 +141,7 @@ func lcsMatches(a, b []byte, turns *lcsTurns) (matches []lcsMatch) {
 			matches = append(matches, run)
 			run = lcsMatch{}
 		}
-		if turns.has(i-1, j-1) {
+		if dirs.has(i-1, j-1) {
 			i--
 		} else {
 			j--

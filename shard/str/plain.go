@@ -50,9 +50,9 @@ var textSpec = command.Spec{
 
 func text(c *engine.Ctx) {
 	r, ok := c.FindString()
-	if ok && r != 0 && c.Out.Lent != nil {
-		if val := c.KS.Arena.Val(r); len(val) >= data.LeastExtent {
-			*c.Out.Lent = append(*c.Out.Lent, val)
+	if ok && r != 0 && c.Out.Borrowed != nil {
+		if val := c.KS.Arena.Val(r); len(val) >= data.MinExtentSize {
+			*c.Out.Borrowed = append(*c.Out.Borrowed, val)
 			return
 		}
 	}
@@ -70,7 +70,7 @@ var setTextSpec = command.Spec{
 }
 
 func setText(c *engine.Ctx) {
-	if r := c.Find(); !c.KS.TakeString(&c.Key, r, c.Args[2], 0) {
+	if r := c.Find(); !c.KS.AdoptString(&c.Key, r, c.Args[2], 0) {
 		copy(c.KS.PutString(&c.Key, r, keyspace.Edited, len(c.Args[2]), 0), c.Args[2])
 	}
 	c.Changed(engine.NotifyString, "set")

@@ -102,13 +102,13 @@ func setWith(c *engine.Ctx, o *setOptions, expiry int64) {
 func parseSet(c *engine.Ctx) (o setOptions, ok bool) {
 	for i := 3; i < len(c.Args); i++ {
 		switch {
-		case c.Is(i, "NX") && !o.xx:
+		case c.ArgIs(i, "NX") && !o.xx:
 			o.nx = true
-		case c.Is(i, "XX") && !o.nx:
+		case c.ArgIs(i, "XX") && !o.nx:
 			o.xx = true
-		case c.Is(i, "GET"):
+		case c.ArgIs(i, "GET"):
 			o.get = true
-		case c.Is(i, "KEEPTTL") && o.expire.unit == 0:
+		case c.ArgIs(i, "KEEPTTL") && o.expire.unit == 0:
 			o.keepTTL = true
 		case !o.keepTTL && o.expire.parse(c, i):
 			i++

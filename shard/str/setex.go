@@ -43,12 +43,12 @@ var psetexSpec = command.Spec{
 	},
 }
 
-func setex(c *engine.Ctx) { setFor(c, 1000) }
+func setex(c *engine.Ctx) { setWithTTL(c, 1000) }
 
-func psetex(c *engine.Ctx) { setFor(c, 1) }
+func psetex(c *engine.Ctx) { setWithTTL(c, 1) }
 
 // setFor sets a string with a time to live of argument 2 times unit milliseconds.
-func setFor(c *engine.Ctx, unit int64) {
+func setWithTTL(c *engine.Ctx, unit int64) {
 	expire := expireOption{unit: unit, arg: c.Args[2]}
 	expiry, ok := expire.at(c)
 	if !ok {

@@ -48,7 +48,7 @@ func Put(c *engine.Ctx, r data.Ref, val []byte, expiry int64) {
 			return
 		}
 	}
-	if c.KS.TakeString(&c.Key, r, val, expiry) {
+	if c.KS.AdoptString(&c.Key, r, val, expiry) {
 		return
 	}
 	copy(c.KS.PutString(&c.Key, r, keyspace.Raw, len(val), expiry), val)

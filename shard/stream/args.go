@@ -28,7 +28,7 @@ func create(c *engine.Ctx) *Stream {
 }
 
 // readID reads argument i, or writes the error.
-func readID(c *engine.Ctx, i int) (id ID, ok bool) {
+func parseIDArg(c *engine.Ctx, i int) (id ID, ok bool) {
 	if id, ok = ParseID(c.Args[i], 0); !ok {
 		c.Out.Error(ErrID)
 	}
@@ -36,10 +36,10 @@ func readID(c *engine.Ctx, i int) (id ID, ok bool) {
 }
 
 // readIDs reads the arguments from i on, or writes the error.
-func readIDs(c *engine.Ctx, i int) (ids []ID, ok bool) {
+func parseIDArgs(c *engine.Ctx, i int) (ids []ID, ok bool) {
 	ids = make([]ID, 0, len(c.Args)-i)
 	for ; i < len(c.Args); i++ {
-		id, ok := readID(c, i)
+		id, ok := parseIDArg(c, i)
 		if !ok {
 			return nil, false
 		}
@@ -49,15 +49,19 @@ func readIDs(c *engine.Ctx, i int) (ids []ID, ok bool) {
 }
 
 // readFrom reads argument i as the start of a range, "(" before it leaves it out, or writes the error.
-func readFrom(c *engine.Ctx, i int) (ID, bool) { return readBound(c, i, 0, ID.Next, errFrom) }
+func parseRangeStart(c *engine.Ctx, i int) (ID, bool) {
+	return parseRangeBound(c, i, 0, ID.Next, errFrom)
+}
 
 // readTo reads argument i as the end of a range, or writes the error.
-func readTo(c *engine.Ctx, i int) (ID, bool) { return readBound(c, i, maxID.Seq, ID.prev, errTo) }
+func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
+	return parseRangeBound(c, i, maxID.Seq, ID.prev, errTo)
+}
 
-func readBound(c *engine.Ctx, i int, seq uint64, beside func(ID) (ID, bool), nothing reply.Error) (id ID, ok bool) {
+func parseRangeBound(c *engine.Ctx, i int, seq uint64, adjacent func(ID) (ID, bool), errEmpty reply.Error) (id ID, ok bool) {
 	text := c.Args[i]
-	without := len(text) > 1 && text[0] == '('
-	if without {
+	exclusive := len(text) > 1 && text[0] == '('
+	if exclusive {
 		id, ok = ParseID(text[1:], seq)
 	} else {
 		id, ok = parseBound(text, seq)
@@ -66,24 +70,24 @@ func readBound(c *engine.Ctx, i int, seq uint64, beside func(ID) (ID, bool), not
 		c.Out.Error(ErrID)
 		return id, false
 	}
-	if without {
-		if id, ok = beside(id); !ok {
-			c.Out.Error(nothing)
+	if exclusive {
+		if id, ok = adjacent(id); !ok {
+			c.Out.Error(errEmpty)
 		}
 	}
 	return id, ok
 }
 
 // readCount reads argument i, or writes the error. Negative numbers are 0.
-func readCount(c *engine.Ctx, i int) (n int64, ok bool) {
+func parseCount(c *engine.Ctx, i int) (n int64, ok bool) {
 	n, ok = c.Int(i)
 	return max(n, 0), ok
 }
 
 // readNumber reads argument i, or writes the error.
-func readNumber(c *engine.Ctx, i int, otherwise reply.Error) (n int64, ok bool) {
+func parseNumber(c *engine.Ctx, i int, errReply reply.Error) (n int64, ok bool) {
 	if n, ok = num.ParseInt(c.Args[i]); !ok {
-		c.Out.Error(otherwise)
+		c.Out.Error(errReply)
 	}
 	return n, ok
 }
@@ -94,7 +98,7 @@ func errNoGroup(key, group []byte) reply.Error {
 }
 
 // errNoGroupOf is the answer where the key is there.
-func errNoGroupOf(key, group []byte) reply.Error {
+func errNoGroupForKey(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) + "'")
 }
 

@@ -30,5 +30,5 @@ var Commands = []engine.Command{
 	{Spec: &readSpec, Run: read},
 	{Spec: &readGroupSpec, Run: readGroup},
 	{Spec: &serveSpec, Run: serve},
-	{Spec: &probeSpec, Run: news},
+	{Spec: &probeSpec, Run: probe},
 }

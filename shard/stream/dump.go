@@ -22,11 +22,11 @@ func (s *Stream) Node(i int) (base ID, names [][]byte, entries []Entry) {
 }
 
 // Same tells whether the entry has the names of its node.
-func (e *Entry) Same() bool { return e.names != nil }
+func (e *Entry) SameFields() bool { return e.names != nil }
 
 // State returns what a stream knows of the entries that it has, and had.
 func (s *Stream) State() State {
-	return State{Entries: s.entries.n, First: s.entries.end(false), Last: s.last, Deleted: s.deleted, Added: s.added}
+	return State{Entries: s.entries.n, First: s.entries.edgeID(false), Last: s.last, Deleted: s.deleted, Added: s.added}
 }
 
 // State is what a stream knows of its entries: how many there are, the first, the last that was added, the greatest
@@ -38,29 +38,29 @@ type State struct {
 }
 
 // Groups takes the consumer groups of a stream in their order in RDB files.
-type Groups interface {
+type GroupVisitor interface {
 	Count(groups int)
 	Group(name string, last ID, read int64, pending int)
 	Pending(id ID, time, count int64)
 	Consumers(n int)
 	Consumer(name string, seen int64, pending int)
-	Owned(id ID) // a pending entry of the consumer
+	ConsumerPending(id ID) // a pending entry of the consumer
 }
 
 // Tell gives all groups to to.
-func (s *Stream) VisitGroups(to Groups) {
-	to.Count(len(s.groups))
+func (s *Stream) VisitGroups(visitor GroupVisitor) {
+	visitor.Count(len(s.groups))
 	for _, g := range s.groups {
-		to.Group(g.name, g.last, g.read, g.pending.n)
+		visitor.Group(g.name, g.lastDelivered, g.entriesRead, g.pending.n)
 		g.pending.each(ID{}, func(id ID, d *delivery) bool {
-			to.Pending(id, d.time, d.count)
+			visitor.Pending(id, d.time, d.count)
 			return true
 		})
-		to.Consumers(len(g.consumers))
+		visitor.Consumers(len(g.consumers))
 		for _, c := range g.consumers {
-			to.Consumer(c.name, c.seen, c.pending.n)
+			visitor.Consumer(c.name, c.seen, c.pending.n)
 			c.pending.each(ID{}, func(id ID, _ *struct{}) bool {
-				to.Owned(id)
+				visitor.ConsumerPending(id)
 				return true
 			})
 		}
@@ -70,13 +70,13 @@ func (s *Stream) VisitGroups(to Groups) {
 // Builder makes the parts of a stream that comes from elsewhere. What its methods return is valid until the next
 // call.
 type Builder struct {
-	text  partText
+	text  partEncoder
 	group group
 }
 
 // State returns the part with what a stream knows of its entries.
-func (b *Builder) State(of *State) (name, val []byte) {
-	return stateName, b.text.stateValue(&state{of.Last, of.Deleted, of.Added})
+func (b *Builder) State(st *State) (name, val []byte) {
+	return stateName, b.text.stateValue(&state{st.Last, st.Deleted, st.Added})
 }
 
 // Entry returns the part of an entry. texts are names and values, as AppendText has appended them.
@@ -86,16 +86,16 @@ func (b *Builder) Entry(id ID, texts []byte) (name, val []byte) { return b.text.
 func AppendText(dst, text []byte) []byte { return appendText(dst, text) }
 
 // Group returns the part of a group. The next parts are its.
-func (b *Builder) Group(called string, last ID, read int64) (name, val []byte) {
-	b.group = group{name: called, last: last, read: read}
-	return b.text.groupName([]byte(called)), b.text.groupValue(&b.group)
+func (b *Builder) Group(partName string, last ID, read int64) (name, val []byte) {
+	b.group = group{name: partName, lastDelivered: last, entriesRead: read}
+	return b.text.groupName([]byte(partName)), b.text.groupValue(&b.group)
 }
 
 // Consumer returns the part of a consumer.
-func (b *Builder) Consumer(called string, seen int64) (name, val []byte) {
+func (b *Builder) Consumer(partName string, seen int64) (name, val []byte) {
 	g := &b.group
-	g.numbers = []*consumer{{name: called, seen: seen}}
-	return b.text.consumerName(g, []byte(called)), b.text.consumerValue(g.numbers[0])
+	g.byNumber = []*consumer{{name: partName, seen: seen}}
+	return b.text.consumerName(g, []byte(partName)), b.text.consumerValue(g.byNumber[0])
 }
 
 // Pending returns the part of an entry that is pending for the last consumer.

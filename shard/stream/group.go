@@ -10,13 +10,13 @@ import (
 
 // group is a consumer group.
 type group struct {
-	name string
-	last ID    // delivered
-	read int64 // entries, see unknown
+	name          string
+	lastDelivered ID    // delivered
+	entriesRead   int64 // entries, see unknown
 	// pending are the entries that were delivered and not acknowledged.
 	pending   index[delivery]
 	consumers []*consumer // by name
-	numbers   []*consumer // by number; nil: it is free
+	byNumber  []*consumer // by number; nil: it is free
 	// consumerBytes is the sum of heapBytes over the consumers.
 	consumerBytes int64
 }
@@ -26,7 +26,7 @@ const pointerBytes = int64(unsafe.Sizeof(&group{}))
 // heapBytes returns the memory of the group, with its consumers and pending entries.
 func (g *group) heapBytes() int64 {
 	return data.HeapSize(unsafe.Sizeof(*g)) + data.HeapSize(uintptr(len(g.name))) + g.pending.heapBytes() +
-		int64(cap(g.consumers)+cap(g.numbers))*pointerBytes + g.consumerBytes
+		int64(cap(g.consumers)+cap(g.byNumber))*pointerBytes + g.consumerBytes
 }
 
 // heapBytes returns the memory of the consumer, with its index of pending entries.
@@ -39,9 +39,9 @@ const unknown = -1
 
 // delivery is how an entry was delivered.
 type delivery struct {
-	time  int64 // the last, Unix milliseconds
-	count int64
-	to    int // number of the consumer
+	time        int64 // the last, Unix milliseconds
+	count       int64
+	consumerNum int // number of the consumer
 }
 
 type consumer struct {
@@ -83,12 +83,12 @@ func (g *group) addConsumer(name []byte) *consumer {
 	if found {
 		return g.consumers[i]
 	}
-	c := &consumer{name: string(name), number: slices.Index(g.numbers, nil)}
+	c := &consumer{name: string(name), number: slices.Index(g.byNumber, nil)}
 	if c.number < 0 {
-		c.number = len(g.numbers)
-		g.numbers = append(g.numbers, nil)
+		c.number = len(g.byNumber)
+		g.byNumber = append(g.byNumber, nil)
 	}
-	g.numbers[c.number] = c
+	g.byNumber[c.number] = c
 	g.consumerBytes += c.heapBytes()
 	g.consumers = slices.Insert(g.consumers, i, c)
 	return c
@@ -100,16 +100,16 @@ func (g *group) dropConsumer(c *consumer) {
 	}
 	i, _ := g.consumerAt([]byte(c.name))
 	g.consumers = slices.Delete(g.consumers, i, i+1)
-	g.numbers[c.number] = nil
+	g.byNumber[c.number] = nil
 	g.consumerBytes -= c.heapBytes()
 }
 
 // deliver sets how a pending entry was delivered.
 func (g *group) deliver(id ID, d delivery) {
-	if was := g.pending.get(id); was != nil && was.to != d.to {
-		g.unassign(id, g.numbers[was.to])
+	if old := g.pending.get(id); old != nil && old.consumerNum != d.consumerNum {
+		g.unassign(id, g.byNumber[old.consumerNum])
 	}
-	pending := &g.numbers[d.to].pending
+	pending := &g.byNumber[d.consumerNum].pending
 	g.consumerBytes -= pending.heapBytes()
 	pending.put(id, struct{}{})
 	g.consumerBytes += pending.heapBytes()
@@ -117,8 +117,8 @@ func (g *group) deliver(id ID, d delivery) {
 }
 
 func (g *group) drop(id ID) {
-	if was := g.pending.get(id); was != nil {
-		g.unassign(id, g.numbers[was.to])
+	if old := g.pending.get(id); old != nil {
+		g.unassign(id, g.byNumber[old.consumerNum])
 		g.pending.drop(id)
 	}
 }

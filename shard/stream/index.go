@@ -42,7 +42,7 @@ type item[T any] struct {
 const maxBlock = 128
 
 // seek returns the place of the first item that is not before id, and whether it is id's.
-func (x *index[T]) seek(id ID) (p place, found bool) {
+func (x *index[T]) seek(id ID) (p indexPos, found bool) {
 	p.block, _ = slices.BinarySearchFunc(x.blocks, id, func(b []item[T], id ID) int { return b[len(b)-1].id.Compare(id) })
 	if p.block == len(x.blocks) {
 		return p, false
@@ -52,10 +52,10 @@ func (x *index[T]) seek(id ID) (p place, found bool) {
 }
 
 // place is where an item is in an index. A change of the index ends its use.
-type place struct{ block, at int }
+type indexPos struct{ block, at int }
 
 // at returns the item at a place, nil behind the last one.
-func (x *index[T]) at(p place) *item[T] {
+func (x *index[T]) at(p indexPos) *item[T] {
 	if p.block == len(x.blocks) {
 		return nil
 	}
@@ -63,9 +63,9 @@ func (x *index[T]) at(p place) *item[T] {
 }
 
 // after returns the next place.
-func (x *index[T]) after(p place) place {
+func (x *index[T]) after(p indexPos) indexPos {
 	if p.at++; p.at == len(x.blocks[p.block]) {
-		return place{p.block + 1, 0}
+		return indexPos{p.block + 1, 0}
 	}
 	return p
 }
@@ -94,7 +94,7 @@ func (x *index[T]) put(id ID, val T) {
 	x.n++
 	if p.block == len(x.blocks) {
 		if p.block--; p.block < 0 || len(x.blocks[p.block]) == maxBlock {
-			x.blocks, p = append(x.blocks, nil), place{p.block + 1, 0}
+			x.blocks, p = append(x.blocks, nil), indexPos{p.block + 1, 0}
 		} else {
 			p.at = len(x.blocks[p.block])
 		}
@@ -105,7 +105,7 @@ func (x *index[T]) put(id ID, val T) {
 		x.setBlock(p.block+1, slices.Clone(b[half:]))
 		x.blocks[p.block] = b[:half]
 		if p.at > half {
-			p = place{p.block + 1, p.at - half}
+			p = indexPos{p.block + 1, p.at - half}
 		}
 	}
 	x.setBlock(p.block, slices.Insert(x.blocks[p.block], p.at, item[T]{id, val}))

@@ -5,16 +5,16 @@ func (s *Stream) lag(g *group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
 	}
-	read := g.read
-	if read == unknown || s.hasTombstonesFrom(g.last) {
-		read = s.entriesAddedUpTo(g.last)
+	read := g.entriesRead
+	if read == unknown || s.hasTombstonesFrom(g.lastDelivered) {
+		read = s.entriesAddedUpTo(g.lastDelivered)
 	}
 	return s.added - read, read != unknown
 }
 
 // deletedFrom tells whether an entry may have been deleted that was at id or behind it.
 func (s *Stream) hasTombstonesFrom(id ID) bool {
-	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.end(false).Compare(s.deleted) <= 0 && id.Compare(s.deleted) <= 0
+	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.edgeID(false).Compare(s.deleted) <= 0 && id.Compare(s.deleted) <= 0
 }
 
 // addedUpTo returns how many entries the stream had when id was its last, or unknown.
@@ -27,7 +27,7 @@ func (s *Stream) entriesAddedUpTo(id ID) int64 {
 	case at > 0:
 		return unknown
 	}
-	first := s.entries.end(false)
+	first := s.entries.edgeID(false)
 	if s.deleted != (ID{}) && s.deleted.Compare(first) >= 0 {
 		return unknown
 	}

@@ -73,7 +73,7 @@ func TestNodesModel(t *testing.T) {
 		model := map[ID]string{}
 		for range rapid.IntRange(0, 120).Draw(t, "steps") {
 			id := drawID(t)
-			if _, there := model[id]; there {
+			if _, exists := model[id]; exists {
 				s.remove(id)
 				delete(model, id)
 				continue
@@ -86,16 +86,16 @@ func TestNodesModel(t *testing.T) {
 			}
 			model[id] = textOf(&e)
 		}
-		from, to, down := drawID(t), drawID(t), rapid.Bool().Draw(t, "down")
+		from, to, reverse := drawID(t), drawID(t), rapid.Bool().Draw(t, "down")
 		var got []ID
-		s.each(from, to, down, func(e *Entry) bool {
+		s.each(from, to, reverse, func(e *Entry) bool {
 			if got = append(got, e.ID); textOf(e) != model[e.ID] {
 				t.Fatalf("%v is %s, not %s", e.ID, textOf(e), model[e.ID])
 			}
 			return true
 		})
 		want := slices.DeleteFunc(sortedIDs(model), func(id ID) bool { return id.Compare(from) < 0 || id.Compare(to) > 0 })
-		if down {
+		if reverse {
 			slices.Reverse(want)
 		}
 		if s.n != len(model) || !slices.Equal(got, want) {

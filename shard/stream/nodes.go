@@ -20,12 +20,12 @@ import (
 
 // node is the place of a node. It has no pointers, so that the collector does not look at nodes.
 type node struct {
-	base  ID // all entries are from it on, and before the next node's
-	last  ID // the last entry that it has had: XTRIM with ~ keeps a node until that is to go
-	ref   data.Ref
-	count uint32 // entries
-	gone  uint32 // entries that were removed: Redis counts them to tell whether a node is full
-	pack  uint32 // bytes that Redis's listpack of it has, see packed.go
+	base      ID // all entries are from it on, and before the next node's
+	last      ID // the last entry that it has had: XTRIM with ~ keeps a node until that is to go
+	ref       data.Ref
+	count     uint32 // entries
+	removed   uint32 // entries that were removed: Redis counts them to tell whether a node is full
+	packBytes uint32 // bytes that Redis's listpack of it has, see packed.go
 }
 
 // maxNode is how many bytes a node has at most, unless it has one entry: what fits the arena's largest block.
@@ -207,9 +207,9 @@ func (s *nodes) get(id ID) (e Entry, ok bool) {
 
 // each calls f with the entries from one ID to another in order, or with down the other way, until it returns
 // false.
-func (s *nodes) each(from, to ID, down bool, f func(e *Entry) bool) {
-	if down {
-		s.eachDown(from, to, f)
+func (s *nodes) each(from, to ID, reverse bool, f func(e *Entry) bool) {
+	if reverse {
+		s.eachReverse(from, to, f)
 		return
 	}
 	e, ok := Entry{}, false // one for all: f keeps it from the stack
@@ -226,11 +226,11 @@ func (s *nodes) each(from, to ID, down bool, f func(e *Entry) bool) {
 	}
 }
 
-func (s *nodes) eachDown(from, to ID, f func(e *Entry) bool) {
-	var room [128]int32 // as many as a node has by default
+func (s *nodes) eachReverse(from, to ID, f func(e *Entry) bool) {
+	var buf [128]int32 // as many as a node has by default
 	e, ok := Entry{}, false
 	for i := s.find(to); i >= 0; i-- {
-		r, offsets := s.read(&s.all[i]), room[:0]
+		r, offsets := s.read(&s.all[i]), buf[:0]
 		whole := r.rest
 		for {
 			at := len(whole) - len(r.rest)
@@ -249,7 +249,7 @@ func (s *nodes) eachDown(from, to ID, f func(e *Entry) bool) {
 }
 
 // end returns the first or the last ID, 0-0 if there is none.
-func (s *nodes) end(last bool) (id ID) {
+func (s *nodes) edgeID(last bool) (id ID) {
 	if len(s.all) == 0 {
 		return id
 	}
@@ -273,15 +273,15 @@ func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	for _, text := range pairs {
 		size += len(text)
 	}
-	room := size + len(pairs)*binary.MaxVarintLen32 + 3*binary.MaxVarintLen64
+	maxSize := size + len(pairs)*binary.MaxVarintLen32 + 3*binary.MaxVarintLen64
 	if last := len(s.all) - 1; last >= 0 {
 		n := &s.all[last]
-		has := len(s.ks.Arena.Val(n.ref))
-		if !full(int(n.count+n.gone), n.packed()+size) && has+room <= maxNode {
-			b := s.ks.Spacious(s.ks.Arena.Room(n.ref), room)
+		used := len(s.ks.Arena.Val(n.ref))
+		if !full(int(n.count+n.removed), n.listpackSize()+size) && used+maxSize <= maxNode {
+			b := s.ks.GrowPacked(s.ks.Arena.ValWithCap(n.ref), maxSize)
 			head, _ := cutText(b)
 			same := hasNames(head, pairs)
-			n.pack += packedEntry(same, n.base, id, pairs)
+			n.packBytes += listpackEntrySize(same, n.base, id, pairs)
 			n.last = id
 			n.count++
 			s.n++
@@ -289,17 +289,17 @@ func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 			return
 		}
 	}
-	s.insert(len(s.all), s.make(id, id, pairs))
+	s.insert(len(s.all), s.newNode(id, id, pairs))
 }
 
 // make makes a node of one entry.
-func (s *nodes) make(base, id ID, pairs [][]byte) node {
+func (s *nodes) newNode(base, id ID, pairs [][]byte) node {
 	head := binary.AppendUvarint(nil, uint64(len(pairs)/2))
 	for i := 0; i < len(pairs); i += 2 {
 		head = appendText(head, pairs[i])
 	}
 	b := appendEntry(appendText(nil, head), true, base, id, pairs)
-	n := node{base: base, last: id, ref: s.ks.Arena.Alloc(0, nil, len(b), 0), count: 1, pack: packedHead(head) + packedEntry(true, base, id, pairs)}
+	n := node{base: base, last: id, ref: s.ks.Arena.Alloc(0, nil, len(b), 0), count: 1, packBytes: listpackHeaderSize(head) + listpackEntrySize(true, base, id, pairs)}
 	copy(s.ks.Arena.Val(n.ref), b)
 	s.bytes += s.ks.Arena.Bytes(n.ref)
 	s.n++
@@ -316,7 +316,7 @@ func (s *nodes) store(n *node, b []byte) {
 // put adds an entry that is not there at its place.
 func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	at := s.find(id)
-	if len(s.all) == 0 || at == len(s.all)-1 && (s.all[at].last.Compare(id) < 0 || s.end(true).Compare(id) < 0) {
+	if len(s.all) == 0 || at == len(s.all)-1 && (s.all[at].last.Compare(id) < 0 || s.edgeID(true).Compare(id) < 0) {
 		s.add(id, pairs, full)
 		return
 	}
@@ -333,21 +333,21 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	head, _ := cutText(b)
 	same := hasNames(head, pairs)
 	if grown := appendEntry(slices.Clone(b), same, n.base, id, pairs); len(grown) <= maxNode || n.count == 0 {
-		n.pack += packedEntry(same, n.base, id, pairs)
+		n.packBytes += listpackEntrySize(same, n.base, id, pairs)
 		n.last = id
 		n.count++
 		s.n++
 		s.store(n, grown)
 		return
 	}
-	s.insert(at+1, s.make(id, id, pairs))
+	s.insert(at+1, s.newNode(id, id, pairs))
 }
 
 // putFirst adds an entry before all others.
 func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
-	n, first := s.make(id, id, pairs), &s.all[0]
+	n, first := s.newNode(id, id, pairs), &s.all[0]
 	b := slices.Clone(s.ks.Arena.Val(n.ref))
-	if room := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count), first.packed()+int(n.pack)) || room > maxNode {
+	if size := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count), first.listpackSize()+int(n.packBytes)) || size > maxNode {
 		s.insert(0, n)
 		return
 	}
@@ -355,7 +355,7 @@ func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bo
 	r := s.read(first)
 	b, pack := r.appendRest(b, head, id)
 	s.store(&n, b)
-	n.pack += pack
+	n.packBytes += pack
 	n.last = first.last
 	n.count += first.count
 	s.free(first)
@@ -370,7 +370,7 @@ func (r *reader) appendRest(dst, head []byte, base ID) (out []byte, pack uint32)
 		e.Each(func(name, val []byte) { pairs = append(pairs, name, val) })
 		same := hasNames(head, pairs)
 		dst = appendEntry(dst, same, base, e.ID, pairs)
-		pack += packedEntry(same, base, e.ID, pairs)
+		pack += listpackEntrySize(same, base, e.ID, pairs)
 	}
 	return dst, pack
 }
@@ -395,7 +395,7 @@ func (s *nodes) split(at int, id ID) (rest node) {
 		rest = s.rebuild(e.ID, b, r.base, cut)
 		rest.count = s.all[at].count - kept
 		rest.last, s.all[at].last = s.all[at].last, end
-		s.all[at].pack -= min(rest.pack-packedHead(r.names), s.all[at].pack)
+		s.all[at].packBytes -= min(rest.packBytes-listpackHeaderSize(r.names), s.all[at].packBytes)
 		s.all[at].count = kept
 		s.store(&s.all[at], slices.Clone(b[:cut]))
 		return rest
@@ -403,11 +403,11 @@ func (s *nodes) split(at int, id ID) (rest node) {
 }
 
 // rebuild makes a node with another base of the entries in b from an offset on.
-func (s *nodes) rebuild(base ID, b []byte, was ID, from int) (n node) {
+func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
 	head, _ := cutText(b)
-	r := reader{base: was, names: head, rest: b[from:]}
+	r := reader{base: old, names: head, rest: b[from:]}
 	out, pack := r.appendRest(appendText(nil, head), head, base)
-	n = node{base: base, ref: s.ks.Arena.Alloc(0, nil, len(out), 0), pack: packedHead(head) + pack}
+	n = node{base: base, ref: s.ks.Arena.Alloc(0, nil, len(out), 0), packBytes: listpackHeaderSize(head) + pack}
 	copy(s.ks.Arena.Val(n.ref), out)
 	s.bytes += s.ks.Arena.Bytes(n.ref)
 	return n
@@ -434,8 +434,8 @@ func (s *nodes) cut(at, end, size int, count uint32) {
 		return
 	}
 	n.count -= count
-	n.gone += count
-	b := s.ks.Arena.Room(n.ref)
+	n.removed += count
+	b := s.ks.Arena.ValWithCap(n.ref)
 	s.store(n, append(b[:end-size], b[end:]...))
 }
 

@@ -11,47 +11,47 @@ import "github.com/troupedb/troupe/shard/data/listpack"
 // Entries that are removed stay in it.
 
 // packed is the length of the node's listpack.
-func (n *node) packed() int {
+func (n *node) listpackSize() int {
 	const header, end = 6, 1
-	return header + end + packedInt(uint64(n.count)) + packedInt(uint64(n.gone)) + int(n.pack)
+	return header + end + listpackIntSize(uint64(n.count)) + listpackIntSize(uint64(n.removed)) + int(n.packBytes)
 }
 
 // packedInt is the length of an integer; one beyond 2^63 is negative there.
-func packedInt(v uint64) int {
+func listpackIntSize(v uint64) int {
 	e := listpack.Int(int64(v))
 	return e.Size()
 }
 
-func packedText(b []byte) int {
+func listpackStringSize(b []byte) int {
 	e := listpack.Str(b)
 	return e.Size()
 }
 
 // packedHead is the length of the names that a node begins with.
-func packedHead(head []byte) uint32 {
+func listpackHeaderSize(head []byte) uint32 {
 	fields := uvarint(&head)
-	n := packedInt(fields) + packedInt(0)
+	n := listpackIntSize(fields) + listpackIntSize(0)
 	for range fields {
 		var name []byte
 		name, head = cutText(head)
-		n += packedText(name)
+		n += listpackStringSize(name)
 	}
 	return uint32(n)
 }
 
 // packedEntry is the length of an entry, without names if those are the same as the node's.
-func packedEntry(same bool, base, id ID, pairs [][]byte) uint32 {
+func listpackEntrySize(same bool, base, id ID, pairs [][]byte) uint32 {
 	fields := uint64(len(pairs) / 2)
 	elements := fields + 3
-	n := packedInt(0) + packedInt(id.Ms-base.Ms) + packedInt(id.Seq-base.Seq)
+	n := listpackIntSize(0) + listpackIntSize(id.Ms-base.Ms) + listpackIntSize(id.Seq-base.Seq)
 	if !same {
 		elements += fields + 1
-		n += packedInt(fields)
+		n += listpackIntSize(fields)
 	}
 	for i, text := range pairs {
 		if i%2 == 1 || !same {
-			n += packedText(text)
+			n += listpackStringSize(text)
 		}
 	}
-	return uint32(n + packedInt(elements))
+	return uint32(n + listpackIntSize(elements))
 }

@@ -25,7 +25,7 @@ const (
 )
 
 const (
-	groupItself = iota
+	groupState = iota
 	groupConsumer
 	groupPending
 )
@@ -58,24 +58,24 @@ func cutName(b []byte) (text, rest []byte, ok bool) {
 }
 
 // partText makes names and values of parts, valid until the next one.
-type partText struct{ name, val []byte }
+type partEncoder struct{ name, val []byte }
 
-func (s *partText) entryName(id ID) []byte {
+func (s *partEncoder) entryName(id ID) []byte {
 	s.name = id.pack(append(s.name[:0], partEntry))
 	return s.name
 }
 
-func (s *partText) groupName(name []byte) []byte {
-	s.name = append(appendName(append(s.name[:0], partGroup), name), groupItself)
+func (s *partEncoder) groupName(name []byte) []byte {
+	s.name = append(appendName(append(s.name[:0], partGroup), name), groupState)
 	return s.name
 }
 
-func (s *partText) consumerName(g *group, name []byte) []byte {
+func (s *partEncoder) consumerName(g *group, name []byte) []byte {
 	s.name = append(append(appendName(append(s.name[:0], partGroup), []byte(g.name)), groupConsumer), name...)
 	return s.name
 }
 
-func (s *partText) pendingName(g *group, id ID) []byte {
+func (s *partEncoder) pendingName(g *group, id ID) []byte {
 	s.name = id.pack(append(appendName(append(s.name[:0], partGroup), []byte(g.name)), groupPending))
 	return s.name
 }
@@ -85,7 +85,7 @@ type part struct {
 	kind     byte
 	id       ID     // of an entry, or pending
 	group    []byte // its name
-	of       byte   // groupItself, ...
+	subkind  byte   // groupItself, ...
 	consumer []byte
 }
 
@@ -104,14 +104,14 @@ func parsePart(name []byte) (p part, ok bool) {
 		if p.group, rest, ok = cutName(rest); !ok || len(rest) == 0 {
 			return p, false
 		}
-		p.of, rest = rest[0], rest[1:]
+		p.subkind, rest = rest[0], rest[1:]
 		switch {
-		case p.of == groupItself:
+		case p.subkind == groupState:
 			return p, len(rest) == 0
-		case p.of == groupConsumer:
+		case p.subkind == groupConsumer:
 			p.consumer = rest
 			return p, true
-		case p.of == groupPending && len(rest) == idBytes:
+		case p.subkind == groupPending && len(rest) == idBytes:
 			p.id = unpackID(rest)
 			return p, true
 		}
@@ -126,36 +126,36 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-func (s *partText) stateValue(of *state) []byte {
-	s.val = appendNumbers(s.val[:0], of.last.Ms, of.last.Seq, of.deleted.Ms, of.deleted.Seq, uint64(of.added))
+func (s *partEncoder) stateValue(st *state) []byte {
+	s.val = appendNumbers(s.val[:0], st.last.Ms, st.last.Seq, st.deleted.Ms, st.deleted.Seq, uint64(st.added))
 	return s.val
 }
 
 // maxKeptValue is the largest buffer that a partText keeps, in bytes. Every stream has one, so it must not retain a
 // second copy of a large entry.
-const maxKeptValue = 1 << 10
+const maxRetainedValue = 1 << 10
 
-func (s *partText) entryValue(e *Entry) []byte {
+func (s *partEncoder) entryValue(e *Entry) []byte {
 	b := s.val[:0]
 	e.Each(func(name, val []byte) { b = appendText(appendText(b, name), val) })
-	if cap(b) <= maxKeptValue {
+	if cap(b) <= maxRetainedValue {
 		s.val = b
 	}
 	return b
 }
 
-func (s *partText) groupValue(g *group) []byte {
-	s.val = appendNumbers(s.val[:0], g.last.Ms, g.last.Seq, uint64(g.read+1))
+func (s *partEncoder) groupValue(g *group) []byte {
+	s.val = appendNumbers(s.val[:0], g.lastDelivered.Ms, g.lastDelivered.Seq, uint64(g.entriesRead+1))
 	return s.val
 }
 
-func (s *partText) consumerValue(c *consumer) []byte {
+func (s *partEncoder) consumerValue(c *consumer) []byte {
 	s.val = appendNumbers(s.val[:0], uint64(c.seen))
 	return s.val
 }
 
-func (s *partText) pendingValue(g *group, d *delivery) []byte {
-	s.val = appendNumbers(appendText(s.val[:0], []byte(g.numbers[d.to].name)), uint64(d.time), uint64(d.count))
+func (s *partEncoder) pendingValue(g *group, d *delivery) []byte {
+	s.val = appendNumbers(appendText(s.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time), uint64(d.count))
 	return s.val
 }
 
@@ -168,8 +168,8 @@ func (s *Stream) Part(name []byte) (val []byte, ok bool) {
 	case p.kind == partState:
 		return s.scratch.stateValue(&s.state), true
 	case p.kind == partEntry:
-		e, there := s.entries.get(p.id)
-		if !there {
+		e, exists := s.entries.get(p.id)
+		if !exists {
 			return nil, false
 		}
 		return s.scratch.entryValue(&e), true
@@ -177,9 +177,9 @@ func (s *Stream) Part(name []byte) (val []byte, ok bool) {
 	g := s.groups.find(p.group)
 	switch {
 	case g == nil:
-	case p.of == groupItself:
+	case p.subkind == groupState:
 		return s.scratch.groupValue(g), true
-	case p.of == groupConsumer:
+	case p.subkind == groupConsumer:
 		if c := g.consumer(p.consumer); c != nil {
 			return s.scratch.consumerValue(c), true
 		}
@@ -218,10 +218,10 @@ func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 
 // partsOf calls f with the parts of a group from p on.
 func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bool {
-	if p.of == groupItself && !f(s.scratch.groupName([]byte(g.name)), s.scratch.groupValue(g)) {
+	if p.subkind == groupState && !f(s.scratch.groupName([]byte(g.name)), s.scratch.groupValue(g)) {
 		return false
 	}
-	if p.of <= groupConsumer {
+	if p.subkind <= groupConsumer {
 		i, _ := g.consumerAt(p.consumer)
 		for _, c := range g.consumers[i:] {
 			if !f(s.scratch.consumerName(g, []byte(c.name)), s.scratch.consumerValue(c)) {
@@ -240,12 +240,12 @@ func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bo
 }
 
 // values reads the value of a part, which may be malformed.
-type values struct {
+type valueReader struct {
 	rest []byte
 	bad  bool
 }
 
-func (v *values) number() uint64 {
+func (v *valueReader) number() uint64 {
 	n, size := binary.Uvarint(v.rest)
 	if size <= 0 {
 		v.bad, v.rest = true, nil
@@ -255,7 +255,7 @@ func (v *values) number() uint64 {
 	return n
 }
 
-func (v *values) text() []byte {
+func (v *valueReader) text() []byte {
 	n := v.number()
 	if n > uint64(len(v.rest)) {
 		v.bad, v.rest = true, nil
@@ -272,11 +272,11 @@ func (s *Stream) Put(name, val []byte) bool {
 	if !ok {
 		return false
 	}
-	v := values{rest: val}
+	v := valueReader{rest: val}
 	switch p.kind {
 	case partState:
 		to := state{last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number())}
-		if !v.whole() {
+		if !v.complete() {
 			return false
 		}
 		s.setState(to)
@@ -288,9 +288,9 @@ func (s *Stream) Put(name, val []byte) bool {
 }
 
 // whole tells whether the value was well-formed and is read to its end.
-func (v *values) whole() bool { return !v.bad && len(v.rest) == 0 }
+func (v *valueReader) complete() bool { return !v.bad && len(v.rest) == 0 }
 
-func (s *Stream) putEntry(id ID, v *values) bool {
+func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	pairs := make([][]byte, 0, 16)
 	for len(v.rest) > 0 {
 		pairs = append(pairs, v.text(), v.text())
@@ -298,41 +298,41 @@ func (s *Stream) putEntry(id ID, v *values) bool {
 	if v.bad {
 		return false
 	}
-	if _, there := s.entries.get(id); there {
+	if _, exists := s.entries.get(id); exists {
 		s.remove(id)
 	}
 	s.ks.WillSetPart(s, s.scratch.entryName(id))
-	s.entries.put(id, pairs, standard.full)
+	s.entries.put(id, pairs, defaultLimits.full)
 	s.charge()
 	return true
 }
 
 // putGroup changes a group, or one of its parts. It makes what a part needs: the record of that follows.
-func (s *Stream) putGroup(p *part, v *values) bool {
-	switch p.of {
-	case groupItself:
+func (s *Stream) putGroup(p *part, v *valueReader) bool {
+	switch p.subkind {
+	case groupState:
 		last, read := ID{v.number(), v.number()}, int64(v.number())-1
-		if v.whole() {
+		if v.complete() {
 			s.setGroup(p.group, last, read)
 		}
 	case groupConsumer:
-		if seen := int64(v.number()); v.whole() {
-			s.see(s.ensureGroup(p.group), p.consumer, seen)
+		if seen := int64(v.number()); v.complete() {
+			s.touchConsumer(s.ensureGroup(p.group), p.consumer, seen)
 		}
 	default:
 		to := slices.Clone(v.text())
 		d := delivery{time: int64(v.number()), count: int64(v.number())}
-		if v.whole() {
+		if v.complete() {
 			g := s.ensureGroup(p.group)
 			c := g.consumer(to)
 			if c == nil {
-				c = s.see(g, to, 0)
+				c = s.touchConsumer(g, to, 0)
 			}
-			d.to = c.number
+			d.consumerNum = c.number
 			s.deliver(g, p.id, d)
 		}
 	}
-	return v.whole()
+	return v.complete()
 }
 
 func (s *Stream) ensureGroup(name []byte) *group {
@@ -349,7 +349,7 @@ func (s *Stream) Drop(name []byte) {
 		return
 	}
 	if p.kind == partEntry {
-		if _, there := s.entries.get(p.id); there {
+		if _, exists := s.entries.get(p.id); exists {
 			s.remove(p.id)
 		}
 		return
@@ -357,9 +357,9 @@ func (s *Stream) Drop(name []byte) {
 	g := s.groups.find(p.group)
 	switch {
 	case g == nil:
-	case p.of == groupItself:
-		s.destroy(g)
-	case p.of == groupConsumer:
+	case p.subkind == groupState:
+		s.destroyGroup(g)
+	case p.subkind == groupConsumer:
 		if c := g.consumer(p.consumer); c != nil {
 			s.removeConsumer(g, c)
 		}
@@ -370,5 +370,5 @@ func (s *Stream) Drop(name []byte) {
 
 // Maker makes streams that come from another node: see keyspace.Walk.
 func Maker() keyspace.Maker {
-	return keyspace.Maker{Table: func(ks *keyspace.Keyspace) keyspace.Named { return newStream(ks) }}
+	return keyspace.Maker{Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newStream(ks) }}
 }

@@ -18,11 +18,11 @@ func (s *Stream) ExactTrimArgs() [][]byte {
 func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	for {
 		switch word := args[0]; {
-		case engine.IsWord(word, "NOMKSTREAM"):
+		case engine.IsKeyword(word, "NOMKSTREAM"):
 			args = args[1:]
-		case engine.IsWord(word, "LIMIT"):
+		case engine.IsKeyword(word, "LIMIT"):
 			args = args[2:]
-		case engine.IsWord(word, "MAXLEN"), engine.IsWord(word, "MINID"):
+		case engine.IsKeyword(word, "MAXLEN"), engine.IsKeyword(word, "MINID"):
 			if sign := string(args[1]); sign == "~" || sign == "=" {
 				args = args[1:]
 			}
@@ -34,31 +34,31 @@ func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 }
 
 // Delivered calls tell with the commands for a read or a claim of one consumer, which has changed these parts of s.
-func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, tell func(name string, args ...[]byte)) {
+func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, emit func(name string, args ...[]byte)) {
 	var implied [][][]byte // arguments of XGROUP for what an XCLAIM does too
 	claimed := false
 	for _, c := range changed {
 		p, _ := parsePart(c.Name)
 		switch g := s.groups.find(p.group); {
-		case p.of == groupItself:
-			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.last.Append(nil), []byte("ENTRIESREAD"), num.AppendInt(nil, g.read)})
-		case p.of == groupConsumer:
+		case p.subkind == groupState:
+			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.lastDelivered.Append(nil), []byte("ENTRIESREAD"), num.AppendInt(nil, g.entriesRead)})
+		case p.subkind == groupConsumer:
 			if c.New {
 				implied = append(implied, [][]byte{[]byte("CREATECONSUMER"), key, p.group, p.consumer})
 			}
 		case g.pending.get(p.id) == nil:
-			tell("XACK", key, p.group, p.id.Append(nil))
+			emit("XACK", key, p.group, p.id.Append(nil))
 		default:
 			d := g.pending.get(p.id)
 			claimed = true
-			tell("XCLAIM", key, p.group, []byte(g.numbers[d.to].name), []byte("0"), p.id.Append(nil),
+			emit("XCLAIM", key, p.group, []byte(g.byNumber[d.consumerNum].name), []byte("0"), p.id.Append(nil),
 				[]byte("TIME"), num.AppendInt(nil, d.time), []byte("RETRYCOUNT"), num.AppendInt(nil, d.count),
-				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.last.Append(nil))
+				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.lastDelivered.Append(nil))
 		}
 	}
 	if !claimed {
 		for _, args := range implied {
-			tell("XGROUP", args...)
+			emit("XGROUP", args...)
 		}
 	}
 }

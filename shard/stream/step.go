@@ -49,19 +49,19 @@ var readSpec = command.Spec{
 
 func read(c *engine.Ctx) {
 	if s, ok := find(c); ok && s != nil {
-		s.readAfter(c, c.Args[2], countOf(c))
+		s.readAfter(c, c.Args[2], countArg(c))
 	}
 }
 
-func countOf(c *engine.Ctx) int64 {
+func countArg(c *engine.Ctx) int64 {
 	count, _ := num.ParseInt(c.Args[3])
 	return count
 }
 
-func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (some bool) {
+func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (found bool) {
 	after, _ := ParseID(id, 0)
 	from, ok := after.Next()
-	if !ok || s.entries.n == 0 || s.entries.end(true).Compare(after) <= 0 {
+	if !ok || s.entries.n == 0 || s.entries.edgeID(true).Compare(after) <= 0 {
 		return false
 	}
 	s.entries.writeRange(c.Out, from, maxID, false, count)
@@ -72,7 +72,7 @@ func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (some bool) {
 // answers with entries that the group has not read, else with those that the consumer has pending.
 var readGroupSpec = command.Spec{
 	Name: "~xreadgroup", Number: 358, Group: command.GroupStream, Arity: -6,
-	Flags: command.Write | command.Internal | command.Varies,
+	Flags: command.Write | command.Internal | command.Nondeterministic,
 	Keys:  command.Key1(command.RW | command.Access),
 	Route: command.RouteSingle,
 }
@@ -91,11 +91,11 @@ func readGroup(c *engine.Ctx) {
 		return
 	}
 	if after, _ := ParseID(c.Args[2], 0); string(c.Args[2]) != NewEntries && after != maxID {
-		s.readPending(c, g, after, countOf(c))
+		s.readPending(c, g, after, countArg(c))
 		return
 	}
-	if s.entries.n > 0 && s.entries.end(true).Compare(g.last) > 0 {
-		s.readNew(c, g, countOf(c))
+	if s.entries.n > 0 && s.entries.edgeID(true).Compare(g.lastDelivered) > 0 {
+		s.readNew(c, g, countArg(c))
 	}
 }
 
@@ -108,9 +108,9 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 	if count == 0 {
 		count = math.MaxInt64
 	}
-	last, read := g.last, g.read
+	last, read := g.lastDelivered, g.entriesRead
 	from, _ := last.Next()
-	d := delivery{time: c.Now(), count: 1, to: to.number}
+	d := delivery{time: c.Now(), count: 1, consumerNum: to.number}
 	n, start := int64(0), len(c.Out.Buf)
 	s.entries.each(from, maxID, false, func(e *Entry) bool {
 		if read != unknown && !s.hasTombstonesFrom(e.ID) {
@@ -147,7 +147,7 @@ func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
 			return false
 		}
 		n++
-		if e, there := s.entries.get(id); there {
+		if e, exists := s.entries.get(id); exists {
 			writeEntry(c.Out, &e)
 			d := *g.pending.get(id)
 			d.time = c.Now()
@@ -173,7 +173,7 @@ const (
 // reply.
 var serveSpec = command.Spec{
 	Name: "~xserve", Number: 359, Group: command.GroupStream, Arity: -4,
-	Flags: command.Write | command.Internal | command.Varies,
+	Flags: command.Write | command.Internal | command.Nondeterministic,
 	Keys:  command.Key1(command.RW | command.Access),
 	Route: command.RouteSingle,
 }
@@ -189,7 +189,7 @@ func serve(c *engine.Ctx) {
 			return
 		}
 	}
-	WriteRead(c.Out, 1)
+	WriteReadHeader(c.Out, 1)
 	WriteKey(c.Out, c.Args[1])
 	before := len(c.Out.Buf)
 	if len(c.Args) == 4 {
@@ -210,7 +210,7 @@ var probeSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
-func news(c *engine.Ctx) {
+func probe(c *engine.Ctx) {
 	var s *Stream
 	if r := c.KS.Peek(&c.Key); r != 0 && c.KS.Kind(r) == keyspace.Stream {
 		s = c.KS.Object(r).(*Stream)
@@ -219,16 +219,16 @@ func news(c *engine.Ctx) {
 	ended := false
 	if len(c.Args) > 4 {
 		if ended = s == nil || s.groups.find(c.Args[4]) == nil; !ended {
-			after = s.groups.find(c.Args[4]).last
+			after = s.groups.find(c.Args[4]).lastDelivered
 		}
 	}
-	if ended || s != nil && s.entries.n > 0 && s.entries.end(true).Compare(after) > 0 {
+	if ended || s != nil && s.entries.n > 0 && s.entries.edgeID(true).Compare(after) > 0 {
 		c.Out.Int(1)
 	}
 }
 
 // WriteRead announces the entries of n streams, each as WriteKey and an array.
-func WriteRead(w *reply.Writer, n int) {
+func WriteReadHeader(w *reply.Writer, n int) {
 	if w.Resp3() {
 		w.Map(n)
 	} else {

@@ -18,7 +18,7 @@ type Stream struct {
 	groups     groups
 	parts      int   // of groups: they themselves, consumers, pending entries
 	groupBytes int64 // the sum of heapBytes over the groups
-	scratch    partText
+	scratch    partEncoder
 }
 
 // state is what a stream knows of the entries that it had.
@@ -28,7 +28,7 @@ type state struct {
 	added   int64 // how many were added
 }
 
-var _ keyspace.Parted = (*Stream)(nil)
+var _ keyspace.OrderedObject = (*Stream)(nil)
 
 func newStream(ks *keyspace.Keyspace) *Stream {
 	s := &Stream{ks: ks, entries: nodes{ks: ks}}
@@ -77,7 +77,7 @@ func (l *limits) full(entries, bytes int) bool {
 }
 
 // standard are the limits of nodes whose entries come from elsewhere.
-var standard = (*limits)(engine.DefaultConfig())
+var defaultLimits = (*limits)(engine.DefaultConfig())
 
 // The changes of a stream, each reported first.
 
@@ -112,7 +112,7 @@ func (s *Stream) removeFirst(count int) {
 	size := len(r.rest)
 	for range count {
 		e, _ := r.next()
-		if s.ks.Reported() {
+		if s.ks.Observed() {
 			s.ks.WillSetPart(s, s.scratch.entryName(e.ID))
 		}
 	}
@@ -124,14 +124,14 @@ func (s *Stream) removeFirst(count int) {
 func (s *Stream) setGroup(name []byte, last ID, read int64) *group {
 	s.ks.WillSetPart(s, s.scratch.groupName(name))
 	g := s.findOrAddGroup(name)
-	g.last, g.read = last, read
+	g.lastDelivered, g.entriesRead = last, read
 	return g
 }
 
 func (s *Stream) findOrAddGroup(name []byte) *group {
 	i, found := s.groups.at(name)
 	if !found {
-		s.groups = slices.Insert(s.groups, i, &group{name: string(name), read: unknown})
+		s.groups = slices.Insert(s.groups, i, &group{name: string(name), entriesRead: unknown})
 		s.parts++
 		s.chargeGroup(s.groups[i], 0)
 	}
@@ -139,7 +139,7 @@ func (s *Stream) findOrAddGroup(name []byte) *group {
 }
 
 // destroy removes a group and all that it has.
-func (s *Stream) destroy(g *group) {
+func (s *Stream) destroyGroup(g *group) {
 	for len(g.consumers) > 0 {
 		s.removeConsumer(g, g.consumers[len(g.consumers)-1])
 	}
@@ -152,7 +152,7 @@ func (s *Stream) destroy(g *group) {
 }
 
 // see makes a consumer, or changes when it was seen.
-func (s *Stream) see(g *group, name []byte, now int64) *consumer {
+func (s *Stream) touchConsumer(g *group, name []byte, now int64) *consumer {
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, name))
 	c := s.findOrAddConsumer(g, name)
 	c.seen = now
@@ -160,9 +160,9 @@ func (s *Stream) see(g *group, name []byte, now int64) *consumer {
 }
 
 func (s *Stream) findOrAddConsumer(g *group, name []byte) *consumer {
-	had, before := len(g.consumers), g.heapBytes()
+	oldCount, before := len(g.consumers), g.heapBytes()
 	c := g.addConsumer(name)
-	if len(g.consumers) > had {
+	if len(g.consumers) > oldCount {
 		s.parts++
 		s.chargeGroup(g, before)
 	}
@@ -183,9 +183,9 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 // deliver makes an entry pending, or changes how it was delivered.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
-	had, before := g.pending.n, g.heapBytes()
+	oldCount, before := g.pending.n, g.heapBytes()
 	g.deliver(id, d)
-	s.parts += g.pending.n - had
+	s.parts += g.pending.n - oldCount
 	s.chargeGroup(g, before)
 }
 

@@ -6,44 +6,44 @@ import (
 )
 
 const (
-	errTwoTrims reply.Error = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
-	errMaxLen   reply.Error = "ERR The MAXLEN argument must be >= 0."
-	errLimit    reply.Error = "ERR The LIMIT argument must be >= 0."
-	errLimitOf  reply.Error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
-	errNoTrim   reply.Error = "ERR syntax error, XTRIM must be called with a trimming strategy"
-	errExact    reply.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
+	errTwoTrims             reply.Error = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+	errMaxLen               reply.Error = "ERR The MAXLEN argument must be >= 0."
+	errLimit                reply.Error = "ERR The LIMIT argument must be >= 0."
+	errLimitWithoutStrategy reply.Error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+	errNoTrim               reply.Error = "ERR syntax error, XTRIM must be called with a trimming strategy"
+	errLimitWithoutApprox   reply.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
 )
 
 // The ways to trim.
 const (
-	trimNot = iota
+	trimNone = iota
 	trimMaxLen
 	trimMinID
 )
 
 // trim is which entries XTRIM and XADD remove.
 type trim struct {
-	by     int
-	approx bool // whole nodes only
-	maxLen int64
-	minID  ID
-	limit  int64 // at most about so many, 0: any number
-	given  bool  // the limit
+	by       int
+	approx   bool // whole nodes only
+	maxLen   int64
+	minID    ID
+	limit    int64 // at most about so many, 0: any number
+	hasLimit bool  // the limit
 }
 
 // An approximate trim without a LIMIT removes at most as many entries as so many nodes have.
 const (
 	limitNodes   = 100
 	limitDefault = 10_000
-	limitMost    = 1_000_000
+	limitMax     = 1_000_000
 )
 
 // option reads an option at argument i, or writes the error. next is the argument behind it, i if this is
 // none.
-func (t *trim) option(c *engine.Ctx, i int) (next int, ok bool) {
+func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 	more := len(c.Args) - 1 - i
 	switch {
-	case more > 0 && c.Is(i, "MAXLEN"):
+	case more > 0 && c.ArgIs(i, "MAXLEN"):
 		if i, ok = t.threshold(c, i, trimMaxLen); !ok {
 			return i, false
 		}
@@ -52,14 +52,14 @@ func (t *trim) option(c *engine.Ctx, i int) (next int, ok bool) {
 			return i, false
 		}
 		return i + 1, ok
-	case more > 0 && c.Is(i, "MINID"):
+	case more > 0 && c.ArgIs(i, "MINID"):
 		if i, ok = t.threshold(c, i, trimMinID); !ok {
 			return i, false
 		}
-		t.minID, ok = readID(c, i)
+		t.minID, ok = parseIDArg(c, i)
 		return i + 1, ok
-	case more > 0 && c.Is(i, "LIMIT"):
-		t.given = true
+	case more > 0 && c.ArgIs(i, "LIMIT"):
+		t.hasLimit = true
 		if t.limit, ok = c.Int(i + 1); ok && t.limit < 0 {
 			c.Out.Error(errLimit)
 			return i, false
@@ -71,7 +71,7 @@ func (t *trim) option(c *engine.Ctx, i int) (next int, ok bool) {
 
 // threshold returns the argument with the threshold of the option i.
 func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
-	if t.by != trimNot {
+	if t.by != trimNone {
 		c.Out.Error(errTwoTrims)
 		return i, false
 	}
@@ -87,19 +87,19 @@ func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
 // check completes the options, or writes the error.
 func (t *trim) check(c *engine.Ctx) bool {
 	switch {
-	case t.limit != 0 && t.by == trimNot:
-		c.Out.Error(errLimitOf)
+	case t.limit != 0 && t.by == trimNone:
+		c.Out.Error(errLimitWithoutStrategy)
 		return false
-	case !t.approx && c.Cfg.Follows(): // a master turns ~ into =, and leaves its LIMIT standing
+	case !t.approx && c.Cfg.HasUpstream(): // a master turns ~ into =, and leaves its LIMIT standing
 		t.limit = 0
-	case t.given && !t.approx:
-		c.Out.Error(errExact)
+	case t.hasLimit && !t.approx:
+		c.Out.Error(errLimitWithoutApprox)
 		return false
-	case t.approx && !t.given:
+	case t.approx && !t.hasLimit:
 		if t.limit = int64(c.Cfg.StreamMaxEntries) * limitNodes; t.limit <= 0 {
 			t.limit = limitDefault
 		}
-		t.limit = min(t.limit, limitMost)
+		t.limit = min(t.limit, limitMax)
 	}
 	return true
 }
@@ -108,22 +108,22 @@ func (t *trim) check(c *engine.Ctx) bool {
 func (t *trim) run(s *Stream) (removed int64) {
 	for len(s.entries.all) > 0 && (t.by == trimMinID || t.by == trimMaxLen && int64(s.entries.n) > t.maxLen) {
 		n := &s.entries.all[0]
-		has := int64(n.count)
-		if t.limit > 0 && removed+has > t.limit {
+		count := int64(n.count)
+		if t.limit > 0 && removed+count > t.limit {
 			break
 		}
-		out := min(has, int64(s.entries.n)-t.maxLen)
+		excess := min(count, int64(s.entries.n)-t.maxLen)
 		if t.by == trimMinID {
-			out = s.entries.before(n, t.minID)
+			excess = s.entries.countBefore(n, t.minID)
 		}
-		if t.approx && (out < has || t.by == trimMinID && n.last.Compare(t.minID) >= 0) {
+		if t.approx && (excess < count || t.by == trimMinID && n.last.Compare(t.minID) >= 0) {
 			break
 		}
-		if out > 0 {
-			s.removeFirst(int(out))
-			removed += out
+		if excess > 0 {
+			s.removeFirst(int(excess))
+			removed += excess
 		}
-		if out < has {
+		if excess < count {
 			break
 		}
 	}
@@ -131,7 +131,7 @@ func (t *trim) run(s *Stream) (removed int64) {
 }
 
 // before returns how many entries of a node are before id.
-func (s *nodes) before(n *node, id ID) (count int64) {
+func (s *nodes) countBefore(n *node, id ID) (count int64) {
 	r := s.read(n)
 	for e, ok := r.next(); ok && e.ID.Compare(id) < 0; e, ok = r.next() {
 		count++

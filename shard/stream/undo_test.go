@@ -66,7 +66,7 @@ func TestRecordAndRollback(t *testing.T) {
 		for range rapid.IntRange(0, 25).Draw(t, "before") {
 			step()
 		}
-		was := contents(h)
+		old := contents(h)
 		var j keyspace.Journal
 		h.Journal = &j
 		for range rapid.IntRange(1, 25).Draw(t, "steps") {
@@ -75,8 +75,8 @@ func TestRecordAndRollback(t *testing.T) {
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
 		follower.Compare()
-		if got := contents(h); got != was {
-			t.Fatalf("rolled back to\n%.3000s\nfrom\n%.3000s", got, was)
+		if got := contents(h); got != old {
+			t.Fatalf("rolled back to\n%.3000s\nfrom\n%.3000s", got, old)
 		}
 	})
 }

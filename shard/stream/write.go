@@ -23,25 +23,25 @@ func writeEntry(w *reply.Writer, e *Entry) {
 
 // writeRange appends the entries from one ID to another, or with down the other way, at most count of them,
 // 0: all.
-func (s *nodes) writeRange(w *reply.Writer, from, to ID, down bool, count int64) {
+func (s *nodes) writeRange(w *reply.Writer, from, to ID, reverse bool, count int64) {
 	if count == 0 {
 		count = math.MaxInt64
 	}
 	n, start := int64(0), len(w.Buf)
-	if down {
-		s.eachDown(from, to, func(e *Entry) bool {
+	if reverse {
+		s.eachReverse(from, to, func(e *Entry) bool {
 			writeEntry(w, e)
 			n++
 			return n < count
 		})
 	} else {
-		n = s.writeUp(w, from, to, count)
+		n = s.writeForward(w, from, to, count)
 	}
 	w.ArrayAt(start, int(n))
 }
 
 // writeUp appends the entries from one ID to another, at most count of them, and returns how many.
-func (s *nodes) writeUp(w *reply.Writer, from, to ID, count int64) (n int64) {
+func (s *nodes) writeForward(w *reply.Writer, from, to ID, count int64) (n int64) {
 	for i := max(s.find(from), 0); i < len(s.all); i++ {
 		r := s.read(&s.all[i])
 		for e, ok := r.next(); ok; e, ok = r.next() {
@@ -59,7 +59,7 @@ func (s *nodes) writeUp(w *reply.Writer, from, to ID, count int64) (n int64) {
 }
 
 // writeEnd appends the first or the last entry, or that there is none.
-func (s *nodes) writeEnd(w *reply.Writer, last bool) {
+func (s *nodes) writeEdge(w *reply.Writer, last bool) {
 	if s.n == 0 {
 		w.Null()
 		return

@@ -37,7 +37,7 @@ func xack(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := readIDs(c, 3)
+	ids, ok := parseIDArgs(c, 3)
 	if !ok {
 		return
 	}

@@ -14,7 +14,7 @@ var xaddSpec = command.Spec{
 	Summary:    "Adds an entry to a stream",
 	Complexity: "O(1), and O(N) to trim N entries",
 	Arity:      -5,
-	Flags:      command.Write | command.DenyOOM | command.Fast | command.Varies,
+	Flags:      command.Write | command.DenyOOM | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "UPDATE instead of INSERT because of the optional trimming feature"},
@@ -60,15 +60,15 @@ const (
 // addOptions are the words between XADD's key and its first field.
 type addOptions struct {
 	trim
-	noMake bool
-	id     ID
-	auto   bool // the ID is made
-	seq    bool // else: its second number is given
+	noMkStream bool
+	id         ID
+	auto       bool // the ID is made
+	hasSeq     bool // else: its second number is given
 }
 
 func xadd(c *engine.Ctx) {
 	var o addOptions
-	first, ok := o.read(c)
+	first, ok := o.parse(c)
 	if !ok {
 		return
 	}
@@ -76,7 +76,7 @@ func xadd(c *engine.Ctx) {
 		c.Out.Error(reply.WrongArity(c.Name))
 		return
 	}
-	if !o.auto && o.seq && o.id == (ID{}) {
+	if !o.auto && o.hasSeq && o.id == (ID{}) {
 		c.Out.Error(errZeroID)
 		return
 	}
@@ -87,13 +87,13 @@ func xadd(c *engine.Ctx) {
 	last := ID{}
 	if s != nil {
 		last = s.last
-	} else if o.noMake {
+	} else if o.noMkStream {
 		c.Out.Null()
 		return
 	}
-	id, refusal := o.next(last, c.Now())
-	if refusal != "" {
-		c.Out.Error(refusal)
+	id, errReply := o.nextID(last, c.Now())
+	if errReply != "" {
+		c.Out.Error(errReply)
 		return
 	}
 	if s == nil {
@@ -105,40 +105,40 @@ func xadd(c *engine.Ctx) {
 	if o.trim.run(s) > 0 {
 		c.Notify(engine.NotifyStream, "xtrim")
 	}
-	c.Ready()
+	c.SignalReady()
 }
 
 // read reads the options and the ID, or writes the error. It returns the place of the first field.
-func (o *addOptions) read(c *engine.Ctx) (first int, ok bool) {
+func (o *addOptions) parse(c *engine.Ctx) (first int, ok bool) {
 	for i := 2; i < len(c.Args); {
 		if string(c.Args[i]) == "*" {
 			o.auto = true
 			return i + 1, o.check(c)
 		}
-		next, ok := o.option(c, i)
+		next, ok := o.parseOption(c, i)
 		switch {
 		case !ok:
 			return 0, false
 		case next > i:
 			i = next
-		case c.Is(i, "NOMKSTREAM"):
-			o.noMake = true
+		case c.ArgIs(i, "NOMKSTREAM"):
+			o.noMkStream = true
 			i++
 		default:
-			return i + 1, o.readID(c, i) && o.check(c)
+			return i + 1, o.parseID(c, i) && o.check(c)
 		}
 	}
 	return len(c.Args), o.check(c)
 }
 
 // readID reads an ID whose second number may be "*", or writes the error.
-func (o *addOptions) readID(c *engine.Ctx, i int) (ok bool) {
+func (o *addOptions) parseID(c *engine.Ctx, i int) (ok bool) {
 	text := c.Args[i]
 	if n := len(text); n > 2 && n <= maxIDText && string(text[n-2:]) == "-*" {
 		o.id.Ms, ok = parseUint(text[:n-2])
 	} else {
 		o.id, ok = ParseID(text, 0)
-		o.seq = true
+		o.hasSeq = true
 	}
 	if !ok {
 		c.Out.Error(ErrID)
@@ -147,7 +147,7 @@ func (o *addOptions) readID(c *engine.Ctx, i int) (ok bool) {
 }
 
 // next returns the ID of the new entry.
-func (o *addOptions) next(last ID, now int64) (id ID, refusal reply.Error) {
+func (o *addOptions) nextID(last ID, now int64) (id ID, errReply reply.Error) {
 	if last == maxID {
 		return id, errExhausted
 	}
@@ -156,7 +156,7 @@ func (o *addOptions) next(last ID, now int64) (id ID, refusal reply.Error) {
 		if id = (ID{Ms: uint64(now)}); id.Ms <= last.Ms {
 			id, _ = last.Next()
 		}
-	case !o.seq && id.Ms == last.Ms:
+	case !o.hasSeq && id.Ms == last.Ms:
 		if last.Seq == maxID.Seq {
 			return id, errSmallID
 		}

@@ -16,7 +16,7 @@ var xautoclaimSpec = command.Spec{
 	Summary:    "Gives a consumer pending entries that others have had for long",
 	Complexity: "O(N), N the entries that are looked at",
 	Arity:      -6,
-	Flags:      command.Write | command.Fast | command.Varies,
+	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys:       command.Key1(command.RW | command.Delete),
 	Tips:       []string{"nondeterministic_output"},
@@ -42,10 +42,10 @@ const (
 
 const (
 	// attempts is how many pending entries are looked at for each that may be claimed.
-	attempts = 10
+	autoAttemptsFactor = 10
 	// autoCount is how many may be claimed without a COUNT, maxAutoCount the greatest.
-	autoCount    = 100
-	maxAutoCount = math.MaxInt64 / 16
+	defaultAutoCount = 100
+	maxAutoCount     = math.MaxInt64 / 16
 	// maxDeleted is how many IDs of deleted entries Redis could not have room for.
 	maxDeleted = 1 << 40
 )
@@ -53,34 +53,34 @@ const (
 const errAutoMemory reply.Error = "ERR Insufficient memory, failed allocating transient memory, COUNT too high."
 
 func xautoclaim(c *engine.Ctx) {
-	idle, ok := readNumber(c, 4, errAutoIdle)
+	idle, ok := parseNumber(c, 4, errAutoIdle)
 	if !ok {
 		return
 	}
-	from, ok := readFrom(c, 5)
+	from, ok := parseRangeStart(c, 5)
 	if !ok {
 		return
 	}
-	count, just := int64(autoCount), false
+	count, justID := int64(defaultAutoCount), false
 	for i := 6; i < len(c.Args); i++ {
 		switch {
-		case i+1 < len(c.Args) && c.Is(i, "COUNT"):
+		case i+1 < len(c.Args) && c.ArgIs(i, "COUNT"):
 			i++
-			if count, ok = readNumber(c, i, errAutoCount); !ok {
+			if count, ok = parseNumber(c, i, errAutoCount); !ok {
 				return
 			}
 			if count < 1 || count > maxAutoCount {
 				c.Out.Error(errAutoCount)
 				return
 			}
-		case c.Is(i, "JUSTID"):
-			just = true
+		case c.ArgIs(i, "JUSTID"):
+			justID = true
 		default:
 			c.Out.Error(reply.ErrSyntax)
 			return
 		}
 	}
-	k, ok := claimFor(c)
+	k, ok := newClaim(c)
 	if !ok {
 		return
 	}
@@ -88,29 +88,29 @@ func xautoclaim(c *engine.Ctx) {
 		c.Out.Error(errAutoMemory)
 		return
 	}
-	k.idle, k.just = idle, just
-	k.auto(c, from, count)
+	k.minIdle, k.justID = idle, justID
+	k.autoClaim(c, from, count)
 }
 
 // auto claims up to count entries from an ID on, and writes the answer: where to go on, the entries, and the
 // IDs of those that were deleted, which are not pending any more.
-func (k *claim) auto(c *engine.Ctx, from ID, count int64) {
+func (k *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 	var deleted []ID
 	var claimed reply.Writer
 	head := c.Out
 	claimed.Proto = head.Proto
 	c.Out = &claimed
-	n, tries, pending := 0, count*attempts, &k.group.pending
+	n, tries, pending := 0, count*autoAttemptsFactor, &k.group.pending
 	at, _ := pending.seek(from)
 	for ; tries > 0 && count > 0 && pending.at(at) != nil; tries-- {
 		i := *pending.at(at)
 		from = i.id
-		if _, there := k.s.entries.get(from); !there {
+		if _, exists := k.s.entries.get(from); !exists {
 			k.s.acknowledge(k.group, from)
 			deleted = append(deleted, from)
 			count--
-		} else if k.idle <= 0 || c.Now()-i.val.time >= k.idle {
-			k.take(c, from, &i.val)
+		} else if k.minIdle <= 0 || c.Now()-i.val.time >= k.minIdle {
+			k.claimEntry(c, from, &i.val)
 			n++
 			count--
 		}

@@ -16,7 +16,7 @@ var xclaimSpec = command.Spec{
 	Summary:    "Gives a consumer pending entries of others",
 	Complexity: "O(log(N)) an ID, N the pending entries",
 	Arity:      -6,
-	Flags:      command.Write | command.Fast | command.Varies,
+	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys:       command.Key1(command.RW | command.Update),
 	Tips:       []string{"nondeterministic_output"},
@@ -45,22 +45,22 @@ const (
 
 // claim gives a consumer pending entries.
 type claim struct {
-	s     *Stream
-	group *group
-	to    *consumer // nil: it has none yet
-	idle  int64     // at least so many milliseconds
-	time  int64     // of the delivery, Unix milliseconds
-	count int64     // of deliveries, unknown: one more
-	force bool      // entries that are not pending become so
-	just  bool      // IDs only, and the count stays
+	s       *Stream
+	group   *group
+	to      *consumer // nil: it has none yet
+	minIdle int64     // at least so many milliseconds
+	time    int64     // of the delivery, Unix milliseconds
+	count   int64     // of deliveries, unknown: one more
+	force   bool      // entries that are not pending become so
+	justID  bool      // IDs only, and the count stays
 }
 
 func xclaim(c *engine.Ctx) {
-	k, ok := claimFor(c)
+	k, ok := newClaim(c)
 	if !ok {
 		return
 	}
-	if k.idle, ok = readNumber(c, 4, errClaimIdle); !ok {
+	if k.minIdle, ok = parseNumber(c, 4, errClaimIdle); !ok {
 		return
 	}
 	var ids []ID
@@ -72,12 +72,12 @@ func xclaim(c *engine.Ctx) {
 		}
 		ids = append(ids, id)
 	}
-	last, ok := k.options(c, i)
-	if !ok || !k.just && repeats(ids) && !c.ReplyFits(func(w *reply.Writer) { k.s.writeEntries(w, ids) }) {
+	last, ok := k.parseOptions(c, i)
+	if !ok || !k.justID && hasDuplicates(ids) && !c.ReplyFits(func(w *reply.Writer) { k.s.writeEntries(w, ids) }) {
 		return
 	}
-	if last.Compare(k.group.last) > 0 {
-		k.s.setGroup(c.Args[2], last, k.group.read)
+	if last.Compare(k.group.lastDelivered) > 0 {
+		k.s.setGroup(c.Args[2], last, k.group.entriesRead)
 	}
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
@@ -85,37 +85,37 @@ func xclaim(c *engine.Ctx) {
 			return // only in a saga, which is undone
 		}
 		d := k.group.pending.get(id)
-		if _, there := k.s.entries.get(id); !there {
+		if _, exists := k.s.entries.get(id); !exists {
 			if d != nil {
 				k.s.acknowledge(k.group, id)
 			}
 			continue
 		}
-		if d == nil && !k.force || d != nil && k.idle > 0 && c.Now()-d.time < k.idle {
+		if d == nil && !k.force || d != nil && k.minIdle > 0 && c.Now()-d.time < k.minIdle {
 			continue
 		}
-		k.take(c, id, d)
+		k.claimEntry(c, id, d)
 		n++
 	}
 	c.Out.ArrayAt(start, n)
 }
 
 // repeats reports whether an ID occurs more than once.
-func repeats(ids []ID) bool {
+func hasDuplicates(ids []ID) bool {
 	return len(ids) > 1 && len(slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))) < len(ids)
 }
 
 // writeEntries appends the entries with these IDs, which is the most that XCLAIM can reply.
 func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 	for i := 0; i < len(ids) && !w.Exceeded(); i++ {
-		if e, there := s.entries.get(ids[i]); there {
+		if e, exists := s.entries.get(ids[i]); exists {
 			writeEntry(w, &e)
 		}
 	}
 }
 
 // claimFor returns the claim on the group that the arguments name, or writes the error.
-func claimFor(c *engine.Ctx) (k claim, ok bool) {
+func newClaim(c *engine.Ctx) (k claim, ok bool) {
 	if k.s, ok = find(c); !ok || !checkName(c, 3) {
 		return k, false
 	}
@@ -131,26 +131,26 @@ func claimFor(c *engine.Ctx) (k claim, ok bool) {
 }
 
 // options reads XCLAIM's options, or writes the error. last is what the group was delivered last at least.
-func (k *claim) options(c *engine.Ctx, i int) (last ID, ok bool) {
+func (k *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 	at := int64(-1)
 	for ; i < len(c.Args); i++ {
 		more := i+1 < len(c.Args)
 		switch ok = true; {
-		case c.Is(i, "FORCE"):
+		case c.ArgIs(i, "FORCE"):
 			k.force = true
 			continue
-		case c.Is(i, "JUSTID"):
-			k.just = true
+		case c.ArgIs(i, "JUSTID"):
+			k.justID = true
 			continue
-		case more && c.Is(i, "IDLE"):
-			at, ok = readNumber(c, i+1, errIdleOption)
+		case more && c.ArgIs(i, "IDLE"):
+			at, ok = parseNumber(c, i+1, errIdleOption)
 			at = c.Now() - at
-		case more && c.Is(i, "TIME"):
-			at, ok = readNumber(c, i+1, errTimeOption)
-		case more && c.Is(i, "RETRYCOUNT"):
-			k.count, ok = readNumber(c, i+1, errRetryCount)
-		case more && c.Is(i, "LASTID"):
-			last, ok = readID(c, i+1)
+		case more && c.ArgIs(i, "TIME"):
+			at, ok = parseNumber(c, i+1, errTimeOption)
+		case more && c.ArgIs(i, "RETRYCOUNT"):
+			k.count, ok = parseNumber(c, i+1, errRetryCount)
+		case more && c.ArgIs(i, "LASTID"):
+			last, ok = parseIDArg(c, i+1)
 		default:
 			c.Out.Error("ERR Unrecognized XCLAIM option '" + reply.Error(reply.Text(c.Args[i])) + "'")
 			return last, false
@@ -167,22 +167,22 @@ func (k *claim) options(c *engine.Ctx, i int) (last ID, ok bool) {
 
 // take gives the consumer an entry that is there, and appends it. d is its last delivery, nil: it is not
 // pending.
-func (k *claim) take(c *engine.Ctx, id ID, d *delivery) {
+func (k *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	if k.to == nil {
 		k.to = k.s.activeConsumer(c, k.group, c.Args[3])
 	}
-	to := delivery{time: k.time, to: k.to.number, count: 1}
+	to := delivery{time: k.time, consumerNum: k.to.number, count: 1}
 	if d != nil {
 		to.count = d.count
 	}
 	switch {
 	case k.count >= 0:
 		to.count = k.count
-	case !k.just:
+	case !k.justID:
 		to.count++
 	}
 	k.s.deliver(k.group, id, to)
-	if k.just {
+	if k.justID {
 		writeID(c.Out, id)
 		return
 	}
@@ -193,9 +193,9 @@ func (k *claim) take(c *engine.Ctx, id ID, d *delivery) {
 // meet returns the consumer of that name, which has just been seen, and makes it if it is not there.
 func (s *Stream) activeConsumer(c *engine.Ctx, g *group, name []byte) *consumer {
 	isNew := g.consumer(name) == nil
-	of := s.see(g, name, c.Now())
+	result := s.touchConsumer(g, name, c.Now())
 	if isNew {
 		c.Notify(engine.NotifyStream, "xgroup-createconsumer")
 	}
-	return of
+	return result
 }

@@ -32,13 +32,13 @@ func xdel(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := readIDs(c, 2)
+	ids, ok := parseIDArgs(c, 2)
 	if !ok {
 		return
 	}
 	removed, to := int64(0), s.state
 	for _, id := range ids {
-		if _, there := s.entries.get(id); !there {
+		if _, exists := s.entries.get(id); !exists {
 			continue
 		}
 		s.remove(id)

@@ -110,7 +110,7 @@ var xgroupCreateconsumerSpec = command.Spec{
 	Summary:    "Makes a consumer",
 	Complexity: "O(1)",
 	Arity:      5,
-	Flags:      command.Write | command.DenyOOM | command.Varies,
+	Flags:      command.Write | command.DenyOOM | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -159,32 +159,32 @@ var XgroupHelpSpec = command.Spec{
 }
 
 const (
-	errRead  reply.Error = "ERR value for ENTRIESREAD must be positive or -1"
-	errNoKey reply.Error = "ERR The XGROUP subcommand requires the key to exist. " +
+	errEntriesRead reply.Error = "ERR value for ENTRIESREAD must be positive or -1"
+	errNoKey       reply.Error = "ERR The XGROUP subcommand requires the key to exist. " +
 		"Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
 	errBusy reply.Error = "BUSYGROUP Consumer Group name already exists"
 )
 
 // groupOptions are what may follow the ID of XGROUP CREATE and SETID.
 type groupOptions struct {
-	read int64
-	make bool
+	entriesRead int64
+	mkStream    bool
 }
 
 // readGroupOptions reads them, or writes the error.
-func readGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
-	o.read = unknown
+func parseGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
+	o.entriesRead = unknown
 	for i := 5; i < len(c.Args); i++ {
 		switch {
-		case create && c.Is(i, "MKSTREAM"):
-			o.make = true
-		case i+1 < len(c.Args) && c.Is(i, "ENTRIESREAD"):
+		case create && c.ArgIs(i, "MKSTREAM"):
+			o.mkStream = true
+		case i+1 < len(c.Args) && c.ArgIs(i, "ENTRIESREAD"):
 			i++
-			if o.read, ok = c.Int(i); !ok {
+			if o.entriesRead, ok = c.Int(i); !ok {
 				return o, false
 			}
-			if o.read < 0 && o.read != unknown {
-				c.Out.Error(errRead)
+			if o.entriesRead < 0 && o.entriesRead != unknown {
+				c.Out.Error(errEntriesRead)
 				return o, false
 			}
 		default:
@@ -196,7 +196,7 @@ func readGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
 }
 
 // findGroup returns the stream and the group, or writes the error. With may the group need not be there.
-func findGroup(c *engine.Ctx, may bool) (s *Stream, g *group, ok bool) {
+func findGroup(c *engine.Ctx, allowMissing bool) (s *Stream, g *group, ok bool) {
 	if s, ok = find(c); !ok {
 		return nil, nil, false
 	}
@@ -204,15 +204,15 @@ func findGroup(c *engine.Ctx, may bool) (s *Stream, g *group, ok bool) {
 		c.Out.Error(errNoKey)
 		return nil, nil, false
 	}
-	if g = s.groups.find(c.Args[3]); g == nil && !may {
-		c.Out.Error(errNoGroupOf(c.Args[2], c.Args[3]))
+	if g = s.groups.find(c.Args[3]); g == nil && !allowMissing {
+		c.Out.Error(errNoGroupForKey(c.Args[2], c.Args[3]))
 		return nil, nil, false
 	}
 	return s, g, true
 }
 
 // lastOf reads argument 4, an ID or "$" for the last of the stream, or writes the error.
-func lastOf(c *engine.Ctx, s *Stream, parse func(text []byte, seq uint64) (ID, bool)) (id ID, ok bool) {
+func parseGroupID(c *engine.Ctx, s *Stream, parse func(text []byte, seq uint64) (ID, bool)) (id ID, ok bool) {
 	if string(c.Args[4]) == "$" {
 		if s != nil {
 			id = s.last
@@ -226,7 +226,7 @@ func lastOf(c *engine.Ctx, s *Stream, parse func(text []byte, seq uint64) (ID, b
 }
 
 func xgroupCreate(c *engine.Ctx) {
-	o, ok := readGroupOptions(c, true)
+	o, ok := parseGroupOptions(c, true)
 	if !ok || !checkName(c, 3) {
 		return
 	}
@@ -234,7 +234,7 @@ func xgroupCreate(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if s == nil && !o.make {
+	if s == nil && !o.mkStream {
 		c.Out.Error(errNoKey)
 		return
 	}
@@ -242,7 +242,7 @@ func xgroupCreate(c *engine.Ctx) {
 		c.Out.Error(reply.SubcommandSyntax("XGROUP", c.Args[1]))
 		return
 	}
-	id, ok := lastOf(c, s, ParseID)
+	id, ok := parseGroupID(c, s, ParseID)
 	if !ok {
 		return
 	}
@@ -256,12 +256,12 @@ func xgroupCreate(c *engine.Ctx) {
 	} else {
 		c.Notify(engine.NotifyStream, "xgroup-create")
 	}
-	s.setGroup(c.Args[3], id, o.read)
+	s.setGroup(c.Args[3], id, o.entriesRead)
 	c.Out.OK()
 }
 
 func xgroupSetid(c *engine.Ctx) {
-	o, ok := readGroupOptions(c, false)
+	o, ok := parseGroupOptions(c, false)
 	if !ok {
 		return
 	}
@@ -273,11 +273,11 @@ func xgroupSetid(c *engine.Ctx) {
 		c.Out.Error(reply.SubcommandSyntax("XGROUP", c.Args[1]))
 		return
 	}
-	id, ok := lastOf(c, s, parseBound)
+	id, ok := parseGroupID(c, s, parseBound)
 	if !ok {
 		return
 	}
-	s.setGroup([]byte(g.name), id, o.read)
+	s.setGroup([]byte(g.name), id, o.entriesRead)
 	c.Out.OK()
 	c.Notify(engine.NotifyStream, "xgroup-setid")
 }
@@ -289,10 +289,10 @@ func xgroupDestroy(c *engine.Ctx) {
 	case g == nil:
 		c.Out.Int(0)
 	default:
-		s.destroy(g)
+		s.destroyGroup(g)
 		c.Out.Int(1)
 		c.Notify(engine.NotifyStream, "xgroup-destroy")
-		c.Ready()
+		c.SignalReady()
 	}
 }
 
@@ -314,9 +314,9 @@ func xgroupDelconsumer(c *engine.Ctx) {
 		return
 	}
 	pending := 0
-	if of := g.consumer(c.Args[4]); of != nil {
-		pending = of.pending.n
-		s.removeConsumer(g, of)
+	if member := g.consumer(c.Args[4]); member != nil {
+		pending = member.pending.n
+		s.removeConsumer(g, member)
 		c.Notify(engine.NotifyStream, "xgroup-delconsumer")
 	}
 	c.Out.Int(int64(pending))

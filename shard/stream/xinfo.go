@@ -31,7 +31,7 @@ var xinfoConsumersSpec = command.Spec{
 	Summary:    "The consumers of a group",
 	Complexity: "O(N), N the consumers",
 	Arity:      4,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
 		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
@@ -81,7 +81,7 @@ var XinfoHelpSpec = command.Spec{
 }
 
 // findThere returns the key's stream, or writes the error.
-func findThere(c *engine.Ctx) (s *Stream, ok bool) {
+func findExisting(c *engine.Ctx) (s *Stream, ok bool) {
 	if s, ok = find(c); ok && s == nil {
 		c.Out.Error(reply.ErrNoSuchKey)
 		return nil, false
@@ -90,29 +90,29 @@ func findThere(c *engine.Ctx) (s *Stream, ok bool) {
 }
 
 func xinfoConsumers(c *engine.Ctx) {
-	s, ok := findThere(c)
+	s, ok := findExisting(c)
 	if !ok {
 		return
 	}
 	g := s.groups.find(c.Args[3])
 	if g == nil {
-		c.Out.Error(errNoGroupOf(c.Args[2], c.Args[3]))
+		c.Out.Error(errNoGroupForKey(c.Args[2], c.Args[3]))
 		return
 	}
 	c.Out.Array(len(g.consumers))
-	for _, of := range g.consumers {
+	for _, member := range g.consumers {
 		c.Out.Map(3)
 		c.Out.BulkString("name")
-		c.Out.BulkString(of.name)
+		c.Out.BulkString(member.name)
 		c.Out.BulkString("pending")
-		c.Out.Int(int64(of.pending.n))
+		c.Out.Int(int64(member.pending.n))
 		c.Out.BulkString("idle")
-		c.Out.Int(max(c.Now()-of.seen, 0))
+		c.Out.Int(max(c.Now()-member.seen, 0))
 	}
 }
 
 func xinfoGroups(c *engine.Ctx) {
-	s, ok := findThere(c)
+	s, ok := findExisting(c)
 	if !ok {
 		return
 	}
@@ -126,7 +126,7 @@ func xinfoGroups(c *engine.Ctx) {
 		c.Out.BulkString("pending")
 		c.Out.Int(int64(g.pending.n))
 		c.Out.BulkString("last-delivered-id")
-		writeID(c.Out, g.last)
+		writeID(c.Out, g.lastDelivered)
 		s.writeProgress(c.Out, g)
 	}
 }
@@ -134,13 +134,13 @@ func xinfoGroups(c *engine.Ctx) {
 // writeProgress appends how many entries a group has read, and how many not.
 func (s *Stream) writeProgress(w *reply.Writer, g *group) {
 	w.BulkString("entries-read")
-	writeKnown(w, g.read, g.read != unknown)
+	writeIntOrNull(w, g.entriesRead, g.entriesRead != unknown)
 	w.BulkString("lag")
 	lag, known := s.lag(g)
-	writeKnown(w, lag, known)
+	writeIntOrNull(w, lag, known)
 }
 
-func writeKnown(w *reply.Writer, n int64, known bool) {
+func writeIntOrNull(w *reply.Writer, n int64, known bool) {
 	if known {
 		w.Int(n)
 	} else {

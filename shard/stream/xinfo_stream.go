@@ -38,7 +38,7 @@ var xinfoStreamSpec = command.Spec{
 const fullCount = 10
 
 func xinfoStream(c *engine.Ctx) {
-	s, ok := findThere(c)
+	s, ok := findExisting(c)
 	if !ok {
 		return
 	}
@@ -47,13 +47,13 @@ func xinfoStream(c *engine.Ctx) {
 		c.Out.BulkString("groups")
 		c.Out.Int(int64(len(s.groups)))
 		c.Out.BulkString("first-entry")
-		s.entries.writeEnd(c.Out, false)
+		s.entries.writeEdge(c.Out, false)
 		c.Out.BulkString("last-entry")
-		s.entries.writeEnd(c.Out, true)
+		s.entries.writeEdge(c.Out, true)
 		return
 	}
 	n := len(c.Args)
-	if n != 4 && n != 6 || !c.Is(3, "FULL") || n == 6 && !c.Is(4, "COUNT") {
+	if n != 4 && n != 6 || !c.ArgIs(3, "FULL") || n == 6 && !c.ArgIs(4, "COUNT") {
 		c.Out.Error(reply.SubcommandSyntax("XINFO", c.Args[1]))
 		return
 	}
@@ -92,7 +92,7 @@ func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.BulkString("entries-added")
 	w.Int(s.added)
 	w.BulkString("recorded-first-entry-id")
-	writeID(w, s.entries.end(false))
+	writeID(w, s.entries.edgeID(false))
 }
 
 // writeGroup appends a group with at most count pending entries, and as many of each consumer; 0: all.
@@ -101,30 +101,30 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	w.BulkString("name")
 	w.BulkString(g.name)
 	w.BulkString("last-delivered-id")
-	writeID(w, g.last)
+	writeID(w, g.lastDelivered)
 	s.writeProgress(w, g)
 	w.BulkString("pel-count")
 	w.Int(int64(g.pending.n))
 	w.BulkString("pending")
-	writeSome(w, &g.pending, count, func(id ID, d *delivery) {
+	writeFirstN(w, &g.pending, count, func(id ID, d *delivery) {
 		w.Array(4)
 		writeID(w, id)
-		w.BulkString(g.numbers[d.to].name)
+		w.BulkString(g.byNumber[d.consumerNum].name)
 		w.Int(d.time)
 		w.Int(d.count)
 	})
 	w.BulkString("consumers")
 	w.Array(len(g.consumers))
-	for _, of := range g.consumers {
+	for _, member := range g.consumers {
 		w.Map(4)
 		w.BulkString("name")
-		w.BulkString(of.name)
+		w.BulkString(member.name)
 		w.BulkString("seen-time")
-		w.Int(of.seen)
+		w.Int(member.seen)
 		w.BulkString("pel-count")
-		w.Int(int64(of.pending.n))
+		w.Int(int64(member.pending.n))
 		w.BulkString("pending")
-		writeSome(w, &of.pending, count, func(id ID, _ *struct{}) {
+		writeFirstN(w, &member.pending, count, func(id ID, _ *struct{}) {
 			d := g.pending.get(id)
 			w.Array(3)
 			writeID(w, id)
@@ -135,13 +135,13 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 }
 
 // writeSome appends an array of the first count items, 0: all.
-func writeSome[T any](w *reply.Writer, of *index[T], count int64, write func(ID, *T)) {
+func writeFirstN[T any](w *reply.Writer, items *index[T], count int64, write func(ID, *T)) {
 	if count == 0 {
 		count = math.MaxInt64
 	}
-	n := min(count, int64(of.n))
+	n := min(count, int64(items.n))
 	w.Array(int(n))
-	of.each(ID{}, func(id ID, val *T) bool {
+	items.each(ID{}, func(id ID, val *T) bool {
 		if n--; n >= 0 {
 			write(id, val)
 		}

@@ -14,7 +14,7 @@ var xpendingSpec = command.Spec{
 	Summary:    "What a group has delivered and nobody has acknowledged",
 	Complexity: "O(N), N the entries that are looked at, or the consumers",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},
@@ -39,7 +39,7 @@ var xpendingSpec = command.Spec{
 type pendingFilter struct {
 	from, to ID
 	count    int64
-	idle     int64 // at least so many milliseconds, 0: any
+	minIdle  int64 // at least so many milliseconds, 0: any
 	consumer []byte
 }
 
@@ -48,7 +48,7 @@ func xpending(c *engine.Ctx) {
 	if n := len(c.Args); n != 3 && (n < 6 || n > 9) {
 		c.Out.Error(reply.ErrSyntax)
 		return
-	} else if n > 3 && !f.read(c) {
+	} else if n > 3 && !f.parse(c) {
 		return
 	}
 	s, ok := find(c)
@@ -70,10 +70,10 @@ func xpending(c *engine.Ctx) {
 }
 
 // read reads the arguments, or writes the error.
-func (f *pendingFilter) read(c *engine.Ctx) (ok bool) {
+func (f *pendingFilter) parse(c *engine.Ctx) (ok bool) {
 	i := 3
-	if c.Is(i, "IDLE") {
-		if f.idle, ok = c.Int(4); !ok {
+	if c.ArgIs(i, "IDLE") {
+		if f.minIdle, ok = c.Int(4); !ok {
 			return false
 		}
 		if len(c.Args) < 8 {
@@ -82,13 +82,13 @@ func (f *pendingFilter) read(c *engine.Ctx) (ok bool) {
 		}
 		i = 5
 	}
-	if f.count, ok = readCount(c, i+2); !ok {
+	if f.count, ok = parseCount(c, i+2); !ok {
 		return false
 	}
-	if f.from, ok = readFrom(c, i); !ok {
+	if f.from, ok = parseRangeStart(c, i); !ok {
 		return false
 	}
-	if f.to, ok = readTo(c, i+1); !ok {
+	if f.to, ok = parseRangeEnd(c, i+1); !ok {
 		return false
 	}
 	if i+3 < len(c.Args) {
@@ -104,21 +104,21 @@ func (f *pendingFilter) write(c *engine.Ctx, g *group) {
 			return false
 		}
 		idle := c.Now() - d.time
-		if f.idle != 0 && idle < f.idle {
+		if f.minIdle != 0 && idle < f.minIdle {
 			return true
 		}
 		n++
 		c.Out.Array(4)
 		writeID(c.Out, id)
-		c.Out.BulkString(g.numbers[d.to].name)
+		c.Out.BulkString(g.byNumber[d.consumerNum].name)
 		c.Out.Int(max(idle, 0))
 		c.Out.Int(d.count)
 		return true
 	}
 	if f.consumer == nil {
 		g.pending.each(f.from, list)
-	} else if of := g.consumer(f.consumer); of != nil {
-		of.pending.each(f.from, func(id ID, _ *struct{}) bool { return list(id, g.pending.get(id)) })
+	} else if member := g.consumer(f.consumer); member != nil {
+		member.pending.each(f.from, func(id ID, _ *struct{}) bool { return list(id, g.pending.get(id)) })
 	}
 	c.Out.ArrayAt(start, int(n))
 }
@@ -136,12 +136,12 @@ func writeSummary(w *reply.Writer, g *group) {
 	writeID(w, g.pending.blocks[0][0].id)
 	writeID(w, g.pending.last())
 	n, start := 0, len(w.Buf)
-	for _, of := range g.consumers {
-		if of.pending.n > 0 {
+	for _, member := range g.consumers {
+		if member.pending.n > 0 {
 			n++
 			w.Array(2)
-			w.BulkString(of.name)
-			w.BulkInt(int64(of.pending.n))
+			w.BulkString(member.name)
+			w.BulkInt(int64(member.pending.n))
 		}
 	}
 	w.ArrayAt(start, n)

@@ -29,25 +29,25 @@ var xrangeSpec = command.Spec{
 	},
 }
 
-func xrange(c *engine.Ctx) { rangeOf(c, 2, 3, false) }
+func xrange(c *engine.Ctx) { replyRange(c, 2, 3, false) }
 
 // rangeOf is XRANGE, and with down XREVRANGE. from and to are the places of the least and the greatest ID.
-func rangeOf(c *engine.Ctx, from, to int, down bool) {
-	first, ok := readFrom(c, from)
+func replyRange(c *engine.Ctx, from, to int, reverse bool) {
+	first, ok := parseRangeStart(c, from)
 	if !ok {
 		return
 	}
-	last, ok := readTo(c, to)
+	last, ok := parseRangeEnd(c, to)
 	if !ok {
 		return
 	}
 	count := int64(-1)
 	for i := 4; i < len(c.Args); i += 2 {
-		if !c.Is(i, "COUNT") || i+1 == len(c.Args) {
+		if !c.ArgIs(i, "COUNT") || i+1 == len(c.Args) {
 			c.Out.Error(reply.ErrSyntax)
 			return
 		}
-		if count, ok = readCount(c, i+1); !ok {
+		if count, ok = parseCount(c, i+1); !ok {
 			return
 		}
 	}
@@ -59,6 +59,6 @@ func rangeOf(c *engine.Ctx, from, to int, down bool) {
 	case count == 0:
 		c.Out.NullArray()
 	default:
-		s.entries.writeRange(c.Out, first, last, down, max(count, 0))
+		s.entries.writeRange(c.Out, first, last, reverse, max(count, 0))
 	}
 }

@@ -28,4 +28,4 @@ var xrevrangeSpec = command.Spec{
 	},
 }
 
-func xrevrange(c *engine.Ctx) { rangeOf(c, 3, 2, true) }
+func xrevrange(c *engine.Ctx) { replyRange(c, 3, 2, true) }

@@ -30,14 +30,14 @@ var xsetidSpec = command.Spec{
 }
 
 const (
-	errAdded       reply.Error = "ERR entries_added must be positive"
-	errDeletedMore reply.Error = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
-	errSetSmall    reply.Error = "ERR The ID specified in XSETID is smaller than the target stream top item"
-	errAddedLess   reply.Error = "ERR The entries_added specified in XSETID is smaller than the target stream length"
+	errAdded              reply.Error = "ERR entries_added must be positive"
+	errMaxDeletedTooLarge reply.Error = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
+	errSetSmall           reply.Error = "ERR The ID specified in XSETID is smaller than the target stream top item"
+	errAddedTooSmall      reply.Error = "ERR The entries_added specified in XSETID is smaller than the target stream length"
 )
 
 func xsetid(c *engine.Ctx) {
-	to, ok := readState(c)
+	to, ok := parseSetID(c)
 	if !ok {
 		return
 	}
@@ -46,10 +46,10 @@ func xsetid(c *engine.Ctx) {
 	case !ok:
 	case s == nil:
 		c.Out.Error(reply.ErrNoSuchKey)
-	case s.entries.n > 0 && to.last.Compare(s.entries.end(true)) < 0:
+	case s.entries.n > 0 && to.last.Compare(s.entries.edgeID(true)) < 0:
 		c.Out.Error(errSetSmall)
 	case s.entries.n > 0 && to.added != unknown && int64(s.entries.n) > to.added:
-		c.Out.Error(errAddedLess)
+		c.Out.Error(errAddedTooSmall)
 	default:
 		if to.added == unknown {
 			to.added = s.added
@@ -64,21 +64,21 @@ func xsetid(c *engine.Ctx) {
 }
 
 // readState reads the ID and the options, or writes the error.
-func readState(c *engine.Ctx) (to state, ok bool) {
-	if to.last, ok = readID(c, 2); !ok {
+func parseSetID(c *engine.Ctx) (to state, ok bool) {
+	if to.last, ok = parseIDArg(c, 2); !ok {
 		return to, false
 	}
 	to.added = unknown
 	for i := 3; i < len(c.Args); i += 2 {
 		switch more := i+1 < len(c.Args); {
-		case more && c.Is(i, "ENTRIESADDED"):
+		case more && c.ArgIs(i, "ENTRIESADDED"):
 			if to.added, ok = c.Int(i + 1); ok && to.added < 0 {
 				c.Out.Error(errAdded)
 				return to, false
 			}
-		case more && c.Is(i, "MAXDELETEDID"):
-			if to.deleted, ok = readID(c, i+1); ok && to.last.Compare(to.deleted) < 0 {
-				c.Out.Error(errDeletedMore)
+		case more && c.ArgIs(i, "MAXDELETEDID"):
+			if to.deleted, ok = parseIDArg(c, i+1); ok && to.last.Compare(to.deleted) < 0 {
+				c.Out.Error(errMaxDeletedTooLarge)
 				return to, false
 			}
 		default:

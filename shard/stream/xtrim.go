@@ -14,7 +14,7 @@ var xtrimSpec = command.Spec{
 	Summary:    "Removes the oldest entries",
 	Complexity: "O(N), N those removed",
 	Arity:      -4,
-	Flags:      command.Write | command.Varies,
+	Flags:      command.Write | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys:       command.Key1(command.RW | command.Delete),
 	Tips:       []string{"nondeterministic_output"},
@@ -42,7 +42,7 @@ var xtrimSpec = command.Spec{
 func xtrim(c *engine.Ctx) {
 	var t trim
 	for i := 2; i < len(c.Args); {
-		next, ok := t.option(c, i)
+		next, ok := t.parseOption(c, i)
 		if !ok {
 			return
 		}
@@ -52,7 +52,7 @@ func xtrim(c *engine.Ctx) {
 		}
 		i = next
 	}
-	if t.by == trimNot && t.limit == 0 {
+	if t.by == trimNone && t.limit == 0 {
 		c.Out.Error(errNoTrim)
 		return
 	}

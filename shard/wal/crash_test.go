@@ -117,12 +117,12 @@ func TestCrashes(t *testing.T) {
 				}
 				return nil
 			}
-			l, err := Open(fs, Options{Segment: int64(m.rnd.IntN(2000) + 100)})
+			l, err := Open(fs, Options{SegmentSize: int64(m.rnd.IntN(2000) + 100)})
 			if err == nil {
 				i := m.found(t, l)
 				m.states = m.states[i : i+1]
 				later += min(i, 1)
-				cut += l.Stats().Cut
+				cut += l.Stats().Truncated
 			}
 			for err == nil {
 				err = m.step(l)
@@ -134,7 +134,7 @@ func TestCrashes(t *testing.T) {
 				rotated = max(rotated, int(l.seq))
 			}
 			if fs.Fail = nil; m.rnd.IntN(3) > 0 { // else only the process has died
-				fs = fs.Crash(m.rnd.Uint64())
+				fs = fs.AfterPowerLoss(m.rnd.Uint64())
 			}
 		}
 		if t.Failed() {

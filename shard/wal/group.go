@@ -67,7 +67,7 @@ func (g *group) apply(u *Update, seq uint64) {
 		g.add(span{seq, u.Entries[0].Index, u.Entries[n-1].Index})
 	}
 	if u.First > g.first {
-		g.forget(u.First)
+		g.trimBefore(u.First)
 	}
 	if u.HardState != (HardState{}) {
 		g.hard = u.HardState
@@ -92,7 +92,7 @@ func (g *group) add(s span) {
 }
 
 // forget removes the entries before first.
-func (g *group) forget(first uint64) {
+func (g *group) trimBefore(first uint64) {
 	for len(g.spans) > 0 && g.spans[0].last < first {
 		g.spans = slices.Delete(g.spans, 0, 1)
 	}
@@ -109,7 +109,7 @@ func appendHeader(to []byte, groups map[uint64]*group) []byte {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[id]
 		to = binary.AppendUvarint(to, id)
-		to = appendHard(to, g.hard)
+		to = appendHardState(to, g.hard)
 		to = appendMeta(to, &g.snap)
 		to = binary.AppendUvarint(to, g.first)
 		to = binary.AppendUvarint(to, g.last)
@@ -131,10 +131,10 @@ func (d *decoder) header() map[uint64]*group {
 	d.b = d.b[len(version):]
 	groups := map[uint64]*group{}
 	for range d.count() {
-		id := d.number()
-		g := &group{hard: d.hard(), snap: d.meta(), first: d.number(), last: d.number()}
+		id := d.uvarint()
+		g := &group{hard: d.hardState(), snap: d.meta(), first: d.uvarint(), last: d.uvarint()}
 		for range d.count() {
-			g.spans = append(g.spans, span{d.number(), d.number(), d.number()})
+			g.spans = append(g.spans, span{d.uvarint(), d.uvarint(), d.uvarint()})
 		}
 		groups[id] = g
 	}

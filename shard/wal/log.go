@@ -13,23 +13,23 @@ import (
 // Options of a log; the zero value has the defaults.
 type Options struct {
 	// Segment is the size at which the log begins another segment, in bytes.
-	Segment int64
+	SegmentSize int64
 }
 
 // Log is a node's log. Its methods may be called from any goroutine, but there may be only one Save at a
 // time for a group.
 type Log struct {
-	fs      disk.FS
-	segment int64
+	fs          disk.FS
+	segmentSize int64
 
-	mu       sync.Mutex
-	turn     sync.Cond // a flush has ended
-	err      error
-	flushing bool
-	groups   map[uint64]*group
-	found    map[uint64]*State // read at open, until Load
-	segments []uint64          // on the disk, in order, without those in pending
-	stale    []string          // files of snapshots to be removed with the next flush
+	mu        sync.Mutex
+	flushDone sync.Cond // a flush has ended
+	err       error
+	flushing  bool
+	groups    map[uint64]*group
+	recovered map[uint64]*State // read at open, until Load
+	segments  []uint64          // on the disk, in order, without those in pending
+	stale     []string          // files of snapshots to be removed with the next flush
 
 	// The end of the log, with buffered records.
 	seq    uint64
@@ -37,33 +37,33 @@ type Log struct {
 	// Up to where the segment seq is durable, and up to where the last mark says so.
 	durable, marked int64
 
-	pending []chunk
-	queued  uint64 // how many updates were buffered
-	synced  uint64 // how many of these are durable
-	cut     int64
+	pending   []chunk
+	queued    uint64 // how many updates were buffered
+	synced    uint64 // how many of these are durable
+	truncated int64
 
 	file disk.File // of the segment that was written last; used by the flush under way
 }
 
 // chunk has the buffered records for one segment; fresh: the segment begins with it.
 type chunk struct {
-	seq   uint64
-	fresh bool
-	buf   []byte
+	seq           uint64
+	startsSegment bool
+	buf           []byte
 }
 
 // Stats of a log.
 type Stats struct {
-	Segments int   // files
-	Buffered int   // updates that are not durable yet
-	Cut      int64 // bytes of an unfinished write that open has cut off
+	Segments  int   // files
+	Buffered  int   // updates that are not durable yet
+	Truncated int64 // bytes of an unfinished write that open has cut off
 }
 
 // Stats returns the log's present figures.
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Stats{len(l.segments), int(l.queued - l.synced), l.cut}
+	return Stats{len(l.segments), int(l.queued - l.synced), l.truncated}
 }
 
 // Groups names the groups that the log knows, in order.
@@ -77,8 +77,8 @@ func (l *Log) Groups() []uint64 {
 // called once, before the group's first Save.
 func (l *Log) Load(id uint64) (State, error) {
 	l.mu.Lock()
-	s, known := l.found[id], l.groups[id] != nil
-	delete(l.found, id)
+	s, known := l.recovered[id], l.groups[id] != nil
+	delete(l.recovered, id)
 	l.mu.Unlock()
 	switch {
 	case s == nil && known: // an empty state would forget votes
@@ -119,8 +119,8 @@ func (l *Log) Save(id uint64, u Update) error {
 	if l.err != nil {
 		return l.err
 	}
-	delete(l.found, id)
-	l.add(id, g, &u)
+	delete(l.recovered, id)
+	l.bufferUpdate(id, g, &u)
 	return l.flush(u.Sync)
 }
 
@@ -132,17 +132,17 @@ func (l *Log) Drop(id uint64) error {
 	if l.err != nil || g == nil {
 		return l.err
 	}
-	l.retire(id, &g.snap, nil)
+	l.retireSnapshot(id, &g.snap, nil)
 	l.buffer(kindDrop, id, nil)
 	delete(l.groups, id)
-	delete(l.found, id)
+	delete(l.recovered, id)
 	l.queued++
 	return l.flush(true)
 }
 
 // add buffers an update, in records of bounded size. Those before the last one have only entries, and a
 // commit index that these reach.
-func (l *Log) add(id uint64, g *group, u *Update) {
+func (l *Log) bufferUpdate(id uint64, g *group, u *Update) {
 	rest := *u
 	for size, i := 0, 0; i < len(rest.Entries); i++ {
 		size += len(rest.Entries[i].Data) + entryOverhead
@@ -151,25 +151,25 @@ func (l *Log) add(id uint64, g *group, u *Update) {
 		}
 		piece := Update{Snapshot: rest.Snapshot, Reset: rest.Reset, Entries: rest.Entries[:i+1], HardState: rest.HardState}
 		piece.HardState.Commit = min(piece.HardState.Commit, max(g.hard.Commit, rest.Entries[i].Index))
-		l.put(id, g, &piece)
+		l.bufferPiece(id, g, &piece)
 		rest.Snapshot, rest.Reset = nil, false
 		rest.Entries, size, i = rest.Entries[i+1:], 0, -1
 	}
-	l.put(id, g, &rest)
+	l.bufferPiece(id, g, &rest)
 	l.queued++
 }
 
-func (l *Log) put(id uint64, g *group, u *Update) {
+func (l *Log) bufferPiece(id uint64, g *group, u *Update) {
 	l.buffer(kindUpdate, id, func(to []byte) []byte { return appendUpdate(to, u) })
 	l.groups[id] = g // after its records, as a header has the state before it
 	if u.Snapshot != nil {
-		l.retire(id, &g.snap, u.Snapshot)
+		l.retireSnapshot(id, &g.snap, u.Snapshot)
 	}
 	g.apply(u, l.seq)
 }
 
 // retire lists the file of a snapshot for removal, unless the next snapshot has the same name.
-func (l *Log) retire(id uint64, s, next *Snapshot) {
+func (l *Log) retireSnapshot(id uint64, s, next *Snapshot) {
 	if s.Index != 0 && (next == nil || snapshotName(id, s) != snapshotName(id, next)) {
 		l.stale = append(l.stale, snapshotName(id, s))
 	}
@@ -177,21 +177,21 @@ func (l *Log) retire(id uint64, s, next *Snapshot) {
 
 // buffer appends a record to the pending chunks. If the segment is full it begins the next one.
 func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
-	if l.offset >= l.segment {
-		l.begin()
+	if l.offset >= l.segmentSize {
+		l.beginSegment()
 	}
 	if l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindMark, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
+		l.write(kindSyncMarker, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
 	}
 	l.write(kind, id, payload)
 }
 
 // begin begins the next segment, with its header.
-func (l *Log) begin() {
+func (l *Log) beginSegment() {
 	l.seq++
 	l.offset, l.durable, l.marked = 0, 0, 0
-	l.pending = append(l.pending, chunk{seq: l.seq, fresh: true})
+	l.pending = append(l.pending, chunk{seq: l.seq, startsSegment: true})
 	l.write(kindHeader, 0, func(to []byte) []byte { return appendHeader(to, l.groups) })
 }
 
@@ -208,12 +208,12 @@ func (l *Log) write(kind byte, id uint64, payload func([]byte) []byte) {
 // flush makes the buffered updates durable, if wait is set or there are flushAt bytes of them. While another
 // flush is under way, callers wait for its end. Then one of them writes the updates of all.
 func (l *Log) flush(wait bool) error {
-	if n := len(l.pending); !wait && (n == 0 || n == 1 && len(l.pending[0].buf) < flushAt) {
+	if n := len(l.pending); !wait && (n == 0 || n == 1 && len(l.pending[0].buf) < flushThreshold) {
 		return nil
 	}
-	for mine := l.queued; l.err == nil && l.synced < mine; {
+	for target := l.queued; l.err == nil && l.synced < target; {
 		if l.flushing {
-			l.turn.Wait()
+			l.flushDone.Wait()
 			continue
 		}
 		l.flushOnce()
@@ -225,14 +225,14 @@ func (l *Log) flush(wait bool) error {
 // more, as the records that say so are durable.
 func (l *Log) flushOnce() {
 	chunks, upTo, seq, offset := l.pending, l.queued, l.seq, l.offset
-	dead, stale := l.dead(), l.stale
+	obsolete, stale := l.obsoleteSegments(), l.stale
 	l.pending, l.stale = nil, nil
 	l.flushing = true
 	l.mu.Unlock()
 	err := l.writeOut(chunks)
 	var removed []uint64
 	if err == nil {
-		removed = l.remove(dead, stale)
+		removed = l.remove(obsolete, stale)
 	}
 	l.mu.Lock()
 	l.flushing = false
@@ -244,17 +244,17 @@ func (l *Log) flushOnce() {
 			l.durable = offset
 		}
 		for _, c := range chunks {
-			if c.fresh {
+			if c.startsSegment {
 				l.segments = append(l.segments, c.seq)
 			}
 		}
 		l.segments = slices.DeleteFunc(l.segments, func(s uint64) bool { return slices.Contains(removed, s) })
 	}
-	l.turn.Broadcast()
+	l.flushDone.Broadcast()
 }
 
 // dead returns the segments on the disk without entries that a group needs.
-func (l *Log) dead() []uint64 {
+func (l *Log) obsoleteSegments() []uint64 {
 	live := map[uint64]bool{l.seq: true}
 	if n := len(l.segments); n > 0 {
 		live[l.segments[n-1]] = true // the next one is not durable yet
@@ -264,20 +264,20 @@ func (l *Log) dead() []uint64 {
 			live[s.seq] = true
 		}
 	}
-	var dead []uint64
+	var obsolete []uint64
 	for _, s := range l.segments {
 		if !live[s] {
-			dead = append(dead, s)
+			obsolete = append(obsolete, s)
 		}
 	}
-	return dead
+	return obsolete
 }
 
 func (l *Log) writeOut(chunks []chunk) error {
 	for i := range chunks {
 		c := &chunks[i]
-		if c.fresh {
-			if err := l.open(c.seq); err != nil {
+		if c.startsSegment {
+			if err := l.createSegment(c.seq); err != nil {
 				return err
 			}
 		}
@@ -287,7 +287,7 @@ func (l *Log) writeOut(chunks []chunk) error {
 		if err := l.file.Sync(); err != nil {
 			return err
 		}
-		if c.fresh {
+		if c.startsSegment {
 			if err := l.fs.SyncDir(); err != nil {
 				return err
 			}
@@ -297,12 +297,12 @@ func (l *Log) writeOut(chunks []chunk) error {
 }
 
 // open opens the next segment's file for writing, after a sync of the last one.
-func (l *Log) open(seq uint64) error {
+func (l *Log) createSegment(seq uint64) error {
 	f, err := l.fs.Create(segmentName(seq))
 	if err != nil {
 		return err
 	}
-	_ = f.Reserve(reserved) // else it may fail later
+	_ = f.Reserve(preallocateBytes) // else it may fail later
 	if l.file != nil {
 		if err := l.file.Close(); err != nil {
 			return err
@@ -314,17 +314,17 @@ func (l *Log) open(seq uint64) error {
 
 // remove removes files, and returns the segments that are gone. It is tried again for others: for segments by the
 // next flush, for snapshots at open.
-func (l *Log) remove(dead []uint64, stale []string) []uint64 {
-	var gone []uint64
-	for _, s := range dead {
+func (l *Log) remove(obsolete []uint64, stale []string) []uint64 {
+	var removed []uint64
+	for _, s := range obsolete {
 		if l.fs.Remove(segmentName(s)) == nil {
-			gone = append(gone, s)
+			removed = append(removed, s)
 		}
 	}
 	for _, name := range stale {
 		_ = l.fs.Remove(name)
 	}
-	return gone
+	return removed
 }
 
 // Close makes the buffered updates durable, and writes a mark.
@@ -335,11 +335,11 @@ func (l *Log) Close() error {
 		return err
 	}
 	for l.flushing {
-		l.turn.Wait()
+		l.flushDone.Wait()
 	}
 	if l.err == nil && l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindMark, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
+		l.write(kindSyncMarker, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
 		l.flushOnce()
 	}
 	if l.err != nil {

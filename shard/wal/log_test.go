@@ -16,7 +16,7 @@ import (
 
 func open(t testing.TB, fs disk.FS, segment int64) *Log {
 	t.Helper()
-	l, err := Open(fs, Options{Segment: segment})
+	l, err := Open(fs, Options{SegmentSize: segment})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 	if few := len(segments(t, fs)); many < 10 || few > 6 || segments(t, fs)[0] != segmentName(1) {
 		t.Fatalf("%d segments, then %v", many, segments(t, fs))
 	}
-	l = open(t, fs.Crash(1), 512)
+	l = open(t, fs.AfterPowerLoss(1), 512)
 	want(t, load(t, l, 1), State{HardState{1, 1, 100}, snap, entries(1, 85, 101)})
 	want(t, load(t, l, 2), State{Entries: entries(1, 1, 1)})
 
@@ -185,11 +185,11 @@ func TestLargeUpdate(t *testing.T) {
 		es = append(es, Entry{Index: uint64(i + 1), Term: 1, Data: bytes.Repeat([]byte{byte(i)}, 1<<20)})
 	}
 	save(t, l, 1, Update{Entries: es, HardState: HardState{1, 1, 12}, Sync: true})
-	want(t, load(t, open(t, fs.Crash(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
+	want(t, load(t, open(t, fs.AfterPowerLoss(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
 
 	whole, _ := fs.ReadFile(segmentName(1))
 	for _, size := range []int{len(whole) - 1, len(whole) / 2, len(whole)/3 + 100} {
-		fs.Write(segmentName(1), whole[:size])
+		fs.SetFile(segmentName(1), whole[:size])
 		s := load(t, open(t, fs, segment), 1)
 		if n := len(s.Entries); n == 0 || n == 12 || s.Commit > uint64(n) {
 			t.Fatalf("cut at %d of %d: %d entries, commit %d", size, len(whole), n, s.Commit)
@@ -214,19 +214,19 @@ func TestTornTail(t *testing.T) {
 	whole, _ := fs.ReadFile(segmentName(1))
 	for cut := range len(whole) + 1 {
 		fs := disk.NewMemory()
-		fs.Write(segmentName(1), whole[:cut])
+		fs.SetFile(segmentName(1), whole[:cut])
 		l := open(t, fs, 0)
 		full := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
 		s := load(t, l, 1)
 		if s.Term != full || full > 0 && len(s.Entries) != int(full)+1 {
 			t.Fatalf("cut at %d: %+v, want %d updates", cut, s, full)
 		}
-		if cut >= header && l.Stats().Cut != int64(cut-max(header, lastEnd(whole, cut))) {
-			t.Fatalf("cut at %d: %d bytes cut off", cut, l.Stats().Cut)
+		if cut >= header && l.Stats().Truncated != int64(cut-max(header, lastEnd(whole, cut))) {
+			t.Fatalf("cut at %d: %d bytes cut off", cut, l.Stats().Truncated)
 		}
 		// And it goes on from there.
 		save(t, l, 1, Update{Entries: entries(99, full+1, full+1), HardState: HardState{99, 0, 0}, Sync: true})
-		if s := load(t, open(t, fs.Crash(uint64(cut)), 0), 1); s.Term != 99 || s.Entries[full].Term != 99 {
+		if s := load(t, open(t, fs.AfterPowerLoss(uint64(cut)), 0), 1); s.Term != 99 || s.Entries[full].Term != 99 {
 			t.Fatalf("cut at %d: %+v afterwards", cut, s)
 		}
 	}
@@ -236,7 +236,7 @@ func TestTornTail(t *testing.T) {
 func lastEnd(whole []byte, cut int) int {
 	at := 0
 	for {
-		body := record(whole[:cut], 1, int64(at))
+		body := readRecord(whole[:cut], 1, int64(at))
 		if body == nil {
 			return at
 		}
@@ -254,7 +254,7 @@ func TestCorruption(t *testing.T) {
 	}
 	snap := Snapshot{3, 1, []byte("c"), []byte("the state")}
 	save(t, l, 1, Update{Snapshot: &snap, Sync: true})
-	whole := load(t, open(t, fs.Crash(0), 400), 1)
+	whole := load(t, open(t, fs.AfterPowerLoss(0), 400), 1)
 	names, _ := fs.List()
 	newest := segments(t, fs)[1]
 	if len(segments(t, fs)) != 2 {
@@ -266,9 +266,9 @@ func TestCorruption(t *testing.T) {
 		for i := range good {
 			bad := slices.Clone(good)
 			bad[i] ^= 0x10
-			copied := fs.Crash(0)
-			copied.Write(name, bad)
-			l, err := Open(copied, Options{Segment: 400})
+			copied := fs.AfterPowerLoss(0)
+			copied.SetFile(name, bad)
+			l, err := Open(copied, Options{SegmentSize: 400})
 			var s State
 			if err == nil {
 				s, err = l.Load(1)
@@ -276,7 +276,7 @@ func TestCorruption(t *testing.T) {
 			switch {
 			case errors.Is(err, ErrCorrupt):
 				refused++
-			case err == nil && name == newest && l.Stats().Cut > 0 && s.Commit == 14 && s.Snapshot.Index == 0:
+			case err == nil && name == newest && l.Stats().Truncated > 0 && s.Commit == 14 && s.Snapshot.Index == 0:
 				cut++
 			default:
 				t.Fatalf("byte %d of %s: %v, %+v; the whole was %+v", i, name, err, s, whole)
@@ -287,7 +287,7 @@ func TestCorruption(t *testing.T) {
 		t.Fatalf("%d refused, %d taken for torn", refused, cut)
 	}
 	for _, name := range names {
-		copied := fs.Crash(0)
+		copied := fs.AfterPowerLoss(0)
 		if err := copied.Remove(name); err != nil {
 			t.Fatal(err)
 		}
@@ -330,7 +330,7 @@ func TestGroupCommit(t *testing.T) {
 	if n := fs.Syncs() - before; n != 2 {
 		t.Fatalf("%d syncs", n)
 	}
-	l = open(t, fs.Crash(9), 0)
+	l = open(t, fs.AfterPowerLoss(9), 0)
 	for id := range uint64(21) {
 		want(t, load(t, l, id+1), State{Entries: entries(1, 1, 2)})
 	}
@@ -381,10 +381,10 @@ func TestDirectoryIsLocked(t *testing.T) {
 // TestRecordsHavePlaces: a good record is none elsewhere.
 func TestRecordsHavePlaces(t *testing.T) {
 	b := appendRecord(make([]byte, 64), 5, 64, kindDrop, 9, nil)
-	if body := record(b, 5, 64); len(body) != 2 || body[0] != kindDrop {
+	if body := readRecord(b, 5, 64); len(body) != 2 || body[0] != kindDrop {
 		t.Fatal(body)
 	}
-	if record(b, 6, 64) != nil || record(b[32:], 5, 32) != nil {
+	if readRecord(b, 6, 64) != nil || readRecord(b[32:], 5, 32) != nil {
 		t.Fatal("found in another place")
 	}
 }
@@ -407,14 +407,14 @@ func FuzzSegment(f *testing.F) {
 	save(f, l, 1, Update{Snapshot: &Snapshot{2, 1, []byte("c"), []byte("d")}, First: 2, Sync: true})
 	whole, _ := fs.ReadFile(segmentName(1))
 	for at := int64(0); at < int64(len(whole)); {
-		body := record(whole, 1, at)
+		body := readRecord(whole, 1, at)
 		f.Add(body)
 		at += frameSize + int64(len(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c := content{entries: map[uint64]map[uint64]Entry{}, groups: map[uint64]*group{}}
-		c.take(1, body)
+		c := segmentContent{entries: map[uint64]map[uint64]Entry{}, groups: map[uint64]*group{}}
+		c.applyRecord(1, body)
 		c.groups = nil
-		c.take(1, body)
+		c.applyRecord(1, body)
 	})
 }

@@ -18,11 +18,11 @@ func segmentName(seq uint64) string { return fmt.Sprintf("%016x%s", seq, segment
 
 // Open reads the log in fs, or begins one in an empty directory.
 func Open(fs disk.FS, o Options) (*Log, error) {
-	if o.Segment <= 0 {
-		o.Segment = DefaultSegment
+	if o.SegmentSize <= 0 {
+		o.SegmentSize = DefaultSegmentSize
 	}
-	l := &Log{fs: fs, segment: o.Segment, groups: map[uint64]*group{}, found: map[uint64]*State{}}
-	l.turn.L = &l.mu
+	l := &Log{fs: fs, segmentSize: o.SegmentSize, groups: map[uint64]*group{}, recovered: map[uint64]*State{}}
+	l.flushDone.L = &l.mu
 	names, err := fs.List()
 	if err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
@@ -37,7 +37,7 @@ func Open(fs disk.FS, o Options) (*Log, error) {
 	if err := l.start(seqs); err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
-	return l, l.sweep(names)
+	return l, l.removeOrphans(names)
 }
 
 func segmentNumbers(names []string) ([]uint64, error) {
@@ -58,7 +58,7 @@ func segmentNumbers(names []string) ([]uint64, error) {
 }
 
 // content is what a segment holds.
-type content struct {
+type segmentContent struct {
 	groups  map[uint64]*group           // after it
 	entries map[uint64]map[uint64]Entry // by group and index, as written last
 	offset  int64                       // its end
@@ -68,10 +68,10 @@ type content struct {
 // replay reads the segments, cuts the end of the newest, and finds the state of all
 // groups. It returns the segments that count.
 func (l *Log) replay(seqs []uint64) ([]uint64, error) {
-	read := map[uint64]*content{}
+	read := map[uint64]*segmentContent{}
 	for i := len(seqs) - 1; i >= 0; i-- {
 		newest := len(read) == 0
-		c, err := l.read(seqs[i], newest)
+		c, err := l.readSegment(seqs[i], newest)
 		if err != nil {
 			return nil, err
 		}
@@ -101,12 +101,12 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 		if next != g.last+1 {
 			return nil, corrupt("group %d has entries %d to %d, not %d", id, g.first, next-1, g.last)
 		}
-		l.found[id] = s
+		l.recovered[id] = s
 	}
 	return seqs, nil
 }
 
-func (c *content) entry(group, index uint64) (Entry, bool) {
+func (c *segmentContent) entry(group, index uint64) (Entry, bool) {
 	if c == nil {
 		return Entry{}, false
 	}
@@ -116,28 +116,28 @@ func (c *content) entry(group, index uint64) (Entry, bool) {
 
 // read reads one segment. The newest one's unfinished end is cut off; nil means
 // that there was nothing but that.
-func (l *Log) read(seq uint64, newest bool) (*content, error) {
+func (l *Log) readSegment(seq uint64, newest bool) (*segmentContent, error) {
 	name := segmentName(seq)
 	b, err := l.fs.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
-	c := &content{entries: map[uint64]map[uint64]Entry{}}
+	c := &segmentContent{entries: map[uint64]map[uint64]Entry{}}
 	for c.offset < int64(len(b)) {
-		body := record(b, seq, c.offset)
+		body := readRecord(b, seq, c.offset)
 		if body == nil {
 			break
 		}
-		if !c.take(seq, body) {
+		if !c.applyRecord(seq, body) {
 			return nil, corrupt("%s: record at %d does not read", name, c.offset)
 		}
 		c.offset += frameSize + int64(len(body))
 	}
 	if rest := int64(len(b)) - c.offset; rest > 0 || c.offset == 0 {
-		if !newest || markedAfter(b, seq, c.offset) > c.offset {
+		if !newest || syncedOffsetAfter(b, seq, c.offset) > c.offset {
 			return nil, corrupt("%s: bad record at %d of %d", name, c.offset, len(b))
 		}
-		l.cut += rest
+		l.truncated += rest
 		if c.offset == 0 {
 			return nil, l.fs.Remove(name)
 		}
@@ -149,16 +149,16 @@ func (l *Log) read(seq uint64, newest bool) (*content, error) {
 }
 
 // take takes over a record, false if it does not read.
-func (c *content) take(seq uint64, body []byte) bool {
+func (c *segmentContent) applyRecord(seq uint64, body []byte) bool {
 	d := decoder{b: body}
-	kind, id := d.byte(), d.number()
+	kind, id := d.byte(), d.uvarint()
 	if (kind == kindHeader) != (c.groups == nil) {
 		return false
 	}
 	switch kind {
 	case kindHeader:
 		c.groups = d.header()
-	case kindMark:
+	case kindSyncMarker:
 		if len(d.b) != 8 {
 			return false
 		}
@@ -174,13 +174,13 @@ func (c *content) take(seq uint64, body []byte) bool {
 			return false
 		}
 		g.apply(&u, seq)
-		of := c.entries[id]
-		if of == nil {
-			of = map[uint64]Entry{}
-			c.entries[id] = of
+		byIndex := c.entries[id]
+		if byIndex == nil {
+			byIndex = map[uint64]Entry{}
+			c.entries[id] = byIndex
 		}
 		for _, e := range u.Entries {
-			of[e.Index] = e
+			byIndex[e.Index] = e
 		}
 	case kindDrop:
 		delete(c.groups, id)
@@ -196,7 +196,7 @@ func (l *Log) start(seqs []uint64) error {
 	if len(seqs) == 0 {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.begin()
+		l.beginSegment()
 		l.queued++
 		return l.flush(true)
 	}
@@ -210,7 +210,7 @@ func (l *Log) start(seqs []uint64) error {
 }
 
 // sweep removes files that nothing names: of a crash between two steps.
-func (l *Log) sweep(names []string) error {
+func (l *Log) removeOrphans(names []string) error {
 	known := map[string]bool{}
 	for id, g := range l.groups {
 		if g.snap.Index == 0 {
@@ -223,7 +223,7 @@ func (l *Log) sweep(names []string) error {
 		known[name] = true
 	}
 	for _, name := range names {
-		unfinished := strings.HasPrefix(name, temporary) || strings.HasSuffix(name, ".snapshot") && !known[name]
+		unfinished := strings.HasPrefix(name, tempPrefix) || strings.HasSuffix(name, ".snapshot") && !known[name]
 		if unfinished {
 			if err := l.fs.Remove(name); err != nil {
 				return fmt.Errorf("wal: %w", err)

@@ -12,24 +12,24 @@ const frameSize = 8
 
 const (
 	kindHeader = 1 + iota
-	kindMark
+	kindSyncMarker
 	kindUpdate
 	kindDrop
 )
 
 // markBody is the size of a mark's body: kind, group 0 and an offset of 8 bytes.
-const markBody = 10
+const syncMarkerSize = 10
 
 // version begins every header.
 const version = "troupe wal 1\n"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func sum(seq uint64, offset int64, body []byte) uint32 {
-	var place [16]byte
-	binary.LittleEndian.PutUint64(place[:], seq)
-	binary.LittleEndian.PutUint64(place[8:], uint64(offset))
-	return crc32.Update(crc32.Checksum(place[:], castagnoli), castagnoli, body)
+func checksum(seq uint64, offset int64, body []byte) uint32 {
+	var position [16]byte
+	binary.LittleEndian.PutUint64(position[:], seq)
+	binary.LittleEndian.PutUint64(position[8:], uint64(offset))
+	return crc32.Update(crc32.Checksum(position[:], castagnoli), castagnoli, body)
 }
 
 // appendRecord appends the record that body makes, for this place.
@@ -43,13 +43,13 @@ func appendRecord(to []byte, seq uint64, offset int64, kind byte, group uint64, 
 	}
 	body := to[at+frameSize:]
 	binary.LittleEndian.PutUint32(to[at:], uint32(len(body)))
-	binary.LittleEndian.PutUint32(to[at+4:], sum(seq, offset, body))
+	binary.LittleEndian.PutUint32(to[at+4:], checksum(seq, offset, body))
 	return to
 }
 
 // record returns the body of the record at offset of a segment's bytes, nil if
 // there is no good one.
-func record(b []byte, seq uint64, offset int64) []byte {
+func readRecord(b []byte, seq uint64, offset int64) []byte {
 	b = b[offset:]
 	if len(b) < frameSize {
 		return nil
@@ -59,7 +59,7 @@ func record(b []byte, seq uint64, offset int64) []byte {
 		return nil
 	}
 	body := b[frameSize : frameSize+n]
-	if sum(seq, offset, body) != binary.LittleEndian.Uint32(b[4:]) {
+	if checksum(seq, offset, body) != binary.LittleEndian.Uint32(b[4:]) {
 		return nil
 	}
 	return body
@@ -67,13 +67,13 @@ func record(b []byte, seq uint64, offset int64) []byte {
 
 // markedAfter returns how far marks that stand after offset say that the segment
 // was durable, 0 if there is none.
-func markedAfter(b []byte, seq uint64, offset int64) int64 {
+func syncedOffsetAfter(b []byte, seq uint64, offset int64) int64 {
 	var most int64
-	for at := offset + 1; at+frameSize+markBody <= int64(len(b)); at++ {
-		if binary.LittleEndian.Uint32(b[at:]) != markBody || b[at+frameSize] != kindMark {
+	for at := offset + 1; at+frameSize+syncMarkerSize <= int64(len(b)); at++ {
+		if binary.LittleEndian.Uint32(b[at:]) != syncMarkerSize || b[at+frameSize] != kindSyncMarker {
 			continue
 		}
-		if body := record(b, seq, at); body != nil {
+		if body := readRecord(b, seq, at); body != nil {
 			most = max(most, int64(binary.LittleEndian.Uint64(body[2:])))
 		}
 	}
@@ -86,7 +86,7 @@ type decoder struct {
 	bad bool
 }
 
-func (d *decoder) number() uint64 {
+func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
 		d.bad, d.b = true, nil
@@ -108,7 +108,7 @@ func (d *decoder) byte() byte {
 
 // bytes returns a part of the body, not a copy.
 func (d *decoder) bytes() []byte {
-	n := d.number()
+	n := d.uvarint()
 	if n > uint64(len(d.b)) {
 		d.bad, d.b = true, nil
 		return nil
@@ -120,7 +120,7 @@ func (d *decoder) bytes() []byte {
 
 // count is a number of things that take at least a byte each.
 func (d *decoder) count() int {
-	n := d.number()
+	n := d.uvarint()
 	if n > uint64(len(d.b)) {
 		d.bad, d.b = true, nil
 		return 0
@@ -132,13 +132,13 @@ func appendBytes(to, b []byte) []byte {
 	return append(binary.AppendUvarint(to, uint64(len(b))), b...)
 }
 
-func appendHard(to []byte, h HardState) []byte {
+func appendHardState(to []byte, h HardState) []byte {
 	to = binary.AppendUvarint(to, h.Term)
 	to = binary.AppendUvarint(to, h.Vote)
 	return binary.AppendUvarint(to, h.Commit)
 }
 
-func (d *decoder) hard() HardState { return HardState{d.number(), d.number(), d.number()} }
+func (d *decoder) hardState() HardState { return HardState{d.uvarint(), d.uvarint(), d.uvarint()} }
 
 // appendMeta appends a snapshot without its data, which is in a file.
 func appendMeta(to []byte, s *Snapshot) []byte {
@@ -148,33 +148,33 @@ func appendMeta(to []byte, s *Snapshot) []byte {
 }
 
 func (d *decoder) meta() Snapshot {
-	return Snapshot{Index: d.number(), Term: d.number(), Conf: append([]byte(nil), d.bytes()...)}
+	return Snapshot{Index: d.uvarint(), Term: d.uvarint(), Conf: append([]byte(nil), d.bytes()...)}
 }
 
 // The parts that an update's record may have.
 const (
 	hasSnapshot = 1 << iota
 	hasReset
-	hasHard
+	hasHardState
 )
 
 func appendUpdate(to []byte, u *Update) []byte {
-	var has byte
+	var flags byte
 	if u.Snapshot != nil {
-		has |= hasSnapshot
+		flags |= hasSnapshot
 	}
 	if u.Reset {
-		has |= hasReset
+		flags |= hasReset
 	}
 	if u.HardState != (HardState{}) {
-		has |= hasHard
+		flags |= hasHardState
 	}
-	to = append(to, has)
+	to = append(to, flags)
 	if u.Snapshot != nil {
 		to = appendMeta(to, u.Snapshot)
 	}
-	if has&hasHard != 0 {
-		to = appendHard(to, u.HardState)
+	if flags&hasHardState != 0 {
+		to = appendHardState(to, u.HardState)
 	}
 	to = binary.AppendUvarint(to, u.First)
 	to = binary.AppendUvarint(to, uint64(len(u.Entries)))
@@ -191,18 +191,18 @@ func appendUpdate(to []byte, u *Update) []byte {
 // update reads what appendUpdate has written. Data is not copied.
 func (d *decoder) update() Update {
 	var u Update
-	has := d.byte()
-	if has&hasSnapshot != 0 {
+	flags := d.byte()
+	if flags&hasSnapshot != 0 {
 		s := d.meta()
 		u.Snapshot = &s
 	}
-	u.Reset = has&hasReset != 0
-	if has&hasHard != 0 {
-		u.HardState = d.hard()
+	u.Reset = flags&hasReset != 0
+	if flags&hasHardState != 0 {
+		u.HardState = d.hardState()
 	}
-	u.First = d.number()
+	u.First = d.uvarint()
 	for range d.count() {
-		u.Entries = append(u.Entries, Entry{d.number(), d.number(), d.byte(), d.bytes()})
+		u.Entries = append(u.Entries, Entry{d.uvarint(), d.uvarint(), d.byte(), d.bytes()})
 	}
 	return u
 }

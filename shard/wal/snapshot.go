@@ -10,7 +10,7 @@ import (
 
 const (
 	snapshotMagic = "troupe snapshot 1\n"
-	temporary     = "snapshot.tmp-"
+	tempPrefix    = "snapshot.tmp-"
 )
 
 func snapshotName(id uint64, s *Snapshot) string {
@@ -18,7 +18,7 @@ func snapshotName(id uint64, s *Snapshot) string {
 }
 
 // snapshotHead is all of a snapshot's file but the data.
-func snapshotHead(id uint64, s *Snapshot) []byte {
+func snapshotHeader(id uint64, s *Snapshot) []byte {
 	head := []byte(snapshotMagic)
 	for _, v := range []uint64{id, s.Index, s.Term, uint64(len(s.Data))} {
 		head = binary.LittleEndian.AppendUint64(head, v)
@@ -29,12 +29,12 @@ func snapshotHead(id uint64, s *Snapshot) []byte {
 
 // writeSnapshot writes the file of a snapshot, durably, before a record names it.
 func writeSnapshot(fs disk.FS, id uint64, s *Snapshot) error {
-	aside := fmt.Sprintf("%s%016x", temporary, id)
-	f, err := fs.Create(aside)
+	tempName := fmt.Sprintf("%s%016x", tempPrefix, id)
+	f, err := fs.Create(tempName)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(snapshotHead(id, s))
+	_, err = f.Write(snapshotHeader(id, s))
 	if err == nil {
 		_, err = f.Write(s.Data)
 	}
@@ -45,7 +45,7 @@ func writeSnapshot(fs disk.FS, id uint64, s *Snapshot) error {
 		err = e
 	}
 	if err == nil {
-		err = fs.Rename(aside, snapshotName(id, s))
+		err = fs.Rename(tempName, snapshotName(id, s))
 	}
 	if err == nil {
 		err = fs.SyncDir()
@@ -63,12 +63,12 @@ func readSnapshot(fs disk.FS, id uint64, s *Snapshot) ([]byte, error) {
 	if err != nil {
 		return nil, corrupt("snapshot %s: %v", name, err)
 	}
-	n := len(snapshotHead(id, &Snapshot{}))
+	n := len(snapshotHeader(id, &Snapshot{}))
 	if len(b) < n {
 		return nil, corrupt("snapshot %s: %d bytes", name, len(b))
 	}
 	read := Snapshot{Index: s.Index, Term: s.Term, Data: b[n:]}
-	if string(snapshotHead(id, &read)) != string(b[:n]) {
+	if string(snapshotHeader(id, &read)) != string(b[:n]) {
 		return nil, corrupt("snapshot %s: checksum", name)
 	}
 	return read.Data, nil

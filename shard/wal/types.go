@@ -17,18 +17,18 @@ const (
 	// MaxSnapshot bounds the data of one snapshot, which is held in memory.
 	MaxSnapshot = 256 << 20
 	// DefaultSegment is the default of Options.Segment.
-	DefaultSegment = 4 << 20
+	DefaultSegmentSize = 4 << 20
 
 	// reserved is how many bytes of a new segment get their room on the disk at once. So the log goes on for long while
 	// the disk is full of other things.
-	reserved = 4 << 20
+	preallocateBytes = 4 << 20
 
 	// pieceSize is how many bytes of entries an update puts into one record, and
 	// entryOverhead what an entry takes besides its data.
 	pieceSize     = 4 << 20
 	entryOverhead = 32
 	// flushAt is after how many bytes updates are written for which nobody waits.
-	flushAt = 256 << 10
+	flushThreshold = 256 << 10
 )
 
 var (

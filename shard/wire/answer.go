@@ -7,13 +7,13 @@ import (
 )
 
 // committedAndKept stands for the kind of an engine.AnswerCommitted with Kept.
-const committedAndKept = 0x40 | byte(engine.ResponseCommitted)
+const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
 
 // AppendAnswer appends a.
 func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 	kind := byte(a.Kind)
-	if a.Kept {
-		kind = committedAndKept
+	if a.OutcomeRetained {
+		kind = committedAndRetained
 	}
 	dst = append(dst, kind)
 	dst = binary.AppendUvarint(dst, uint64(a.Saga))
@@ -52,14 +52,14 @@ func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	*a = engine.SagaResponse{
 		Ends: a.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
 	}
-	if kind == committedAndKept {
-		a.Kind, a.Kept = engine.ResponseCommitted, true
+	if kind == committedAndRetained {
+		a.Kind, a.OutcomeRetained = engine.ResponseCommitted, true
 	} else if a.Kind > engine.ResponseTooLarge {
 		in.fail()
 	}
 	switch a.Kind {
 	case engine.ResponseRan:
-		in.ran(a)
+		in.ranResponse(a)
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		a.Round = uint32(in.upTo(1<<32 - 1))
 	case engine.ResponseKeyOffered:
@@ -70,9 +70,9 @@ func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	return in.end()
 }
 
-func (r *reader) ran(a *engine.SagaResponse) {
+func (r *reader) ranResponse(a *engine.SagaResponse) {
 	a.Round, a.Wrote, a.Errs, a.Out = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint(), r.bytes()
-	a.Ends = sized(a.Ends, r.count(1))
+	a.Ends = resize(a.Ends, r.count(1))
 	last := 0
 	for i := range a.Ends {
 		end := r.upTo(uint64(len(a.Out)))

@@ -34,7 +34,7 @@ func get(table *command.Table) *wire.Request {
 // What no node of this version writes is refused.
 func TestMalformedRequests(t *testing.T) {
 	table := newTable(t)
-	id := func(name string) *command.Info { return table.Named([]byte(name)) }
+	id := func(name string) *command.Info { return table.ByFullName([]byte(name)) }
 	for name, change := range map[string]func(r *wire.Request){
 		"a container":                  func(r *wire.Request) { r.Cmd = id("object") },
 		"a command on the whole shard": func(r *wire.Request) { r.Cmd = table.Internal("~flushall") },
@@ -92,10 +92,10 @@ func TestMalformedOrders(t *testing.T) {
 		"a container as a step":   func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
 		"a saga's command as one": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
 		"a write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
-			o.Shares, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
+			o.ReadOnly, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
 		},
 		"a shared lock on everything": func(o *engine.SagaRequest, w *engine.Work) {
-			o.Shares, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
+			o.ReadOnly, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
 		},
 	} {
 		o := &engine.SagaRequest{
@@ -225,7 +225,7 @@ func TestRequestsAllocateNothing(t *testing.T) {
 func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 	table := newTable(t)
 	o := &engine.SagaRequest{
-		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Prepare: []directory.IncarnationID{1, 2},
+		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Participants: []directory.IncarnationID{1, 2},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("k")}},
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},

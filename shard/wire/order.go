@@ -13,7 +13,7 @@ import (
 )
 
 // toOther is added to the kind of an order whose To is not 0, and follows.
-const toOther = 1 << 6
+const hasTargetFlag = 1 << 6
 
 // AppendOrder appends o. Of a step's waiter it writes only what a shard of another node needs: see
 // engine.Waiter.Remote.
@@ -21,7 +21,7 @@ func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 	if o.To == 0 {
 		dst = append(dst, byte(o.Kind))
 	} else {
-		dst = binary.AppendUvarint(append(dst, byte(o.Kind)|toOther), uint64(o.To))
+		dst = binary.AppendUvarint(append(dst, byte(o.Kind)|hasTargetFlag), uint64(o.To))
 	}
 	dst = binary.AppendUvarint(dst, uint64(o.Saga))
 	dst = binary.AppendUvarint(dst, o.Attempt)
@@ -32,9 +32,9 @@ func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 	case engine.RequestDecline:
 		dst = appendWork(dst, o)
 	case engine.RequestCommit:
-		dst = appendBool(appendBool(dst, o.Quiet), o.Keep)
+		dst = appendBool(appendBool(dst, o.NoResponse), o.RetainOutcome)
 	case engine.RequestAbort:
-		dst = appendBool(appendBool(dst, o.Quiet), o.Again)
+		dst = appendBool(appendBool(dst, o.NoResponse), o.WillRetry)
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		dst = binary.AppendUvarint(dst, uint64(o.From))
 	}
@@ -43,9 +43,9 @@ func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 
 func appendRun(dst []byte, o *engine.SagaRequest) []byte {
 	dst = binary.AppendUvarint(dst, uint64(o.Round))
-	dst = appendBool(appendBool(append(dst, o.Proto, byte(o.Allowance)), o.Shares), o.Mute)
-	dst = binary.AppendUvarint(dst, uint64(len(o.Prepare)))
-	for _, p := range o.Prepare {
+	dst = appendBool(appendBool(append(dst, o.Proto, byte(o.Limits)), o.ReadOnly), o.DiscardReplies)
+	dst = binary.AppendUvarint(dst, uint64(len(o.Participants)))
+	for _, p := range o.Participants {
 		dst = binary.AppendUvarint(dst, uint64(p))
 	}
 	return appendWork(dst, o)
@@ -77,28 +77,28 @@ const (
 	stepWaits = 1
 	stepEach  = 2 // runs, on many keys
 	// What is added if the client's id follows.
-	stepTracks    = 4
-	stepNoLoop    = 8
-	stepUntouched = 16
-	stepClient    = stepTracks | stepNoLoop | stepUntouched
+	stepTracks  = 4
+	stepNoLoop  = 8
+	stepNoTouch = 16
+	stepClient  = stepTracks | stepNoLoop | stepNoTouch
 	// The step's engine.Expectation is in the bits from this one on.
 	stepExpectShift = 5
 )
 
 // What is added to a waiter's kind: it has Ends, or a Probe, whose command follows.
 const (
-	waiterEnds   = 8
-	waiterProbes = 16
+	waiterFailsIfDeleted = 8
+	waiterHasProbe       = 16
 )
 
 func appendStep(dst []byte, s *engine.SagaStep) []byte {
 	if s.Wait != nil {
 		kind := byte(s.Wait.Kind)
-		if s.Wait.Ends {
-			kind |= waiterEnds
+		if s.Wait.FailsIfDeleted {
+			kind |= waiterFailsIfDeleted
 		}
 		if s.Wait.Probe != nil {
-			kind |= waiterProbes
+			kind |= waiterHasProbe
 		}
 		if dst = append(dst, stepWaits, kind); s.Wait.Probe != nil {
 			dst = binary.AppendUvarint(dst, uint64(s.Wait.Probe.Number))
@@ -106,21 +106,21 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 		dst = binary.AppendUvarint(dst, uint64(s.Wait.Saga))
 		dst = binary.AppendUvarint(dst, s.Position)
 	} else {
-		how := byte(stepRuns)
+		flags := byte(stepRuns)
 		if s.Each != nil {
-			how = stepEach
+			flags = stepEach
 		}
-		how |= byte(s.Expect) << stepExpectShift
+		flags |= byte(s.Expect) << stepExpectShift
 		if s.Client.Tracks {
-			how |= stepTracks
+			flags |= stepTracks
 		}
 		if s.Client.NoLoop {
-			how |= stepNoLoop
+			flags |= stepNoLoop
 		}
-		if s.Client.Untouched {
-			how |= stepUntouched
+		if s.Client.NoTouch {
+			flags |= stepNoTouch
 		}
-		if dst = append(dst, how); how&stepClient != 0 {
+		if dst = append(dst, flags); flags&stepClient != 0 {
 			dst = binary.AppendUvarint(dst, s.Client.ID)
 		}
 		dst = binary.AppendUvarint(dst, uint64(s.Cmd.Number))
@@ -150,26 +150,26 @@ type SagaRequestParser struct {
 func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
 	r.Release()
 	in, o := reader{b: b, argBuf: r.args}, &r.request
-	*o = engine.SagaRequest{Work: o.Work[:0], Prepare: o.Prepare[:0]}
-	kind := in.upTo(toOther | uint64(engine.RequestDecline))
-	if kind >= toOther {
+	*o = engine.SagaRequest{Work: o.Work[:0], Participants: o.Participants[:0]}
+	kind := in.upTo(hasTargetFlag | uint64(engine.RequestDecline))
+	if kind >= hasTargetFlag {
 		o.To = in.incarnation()
 	}
-	o.Kind, o.Saga = engine.RequestKind(kind&^toOther), engine.SagaID(in.uint())
+	o.Kind, o.Saga = engine.RequestKind(kind&^hasTargetFlag), engine.SagaID(in.uint())
 	o.Attempt, o.Era = in.uint(), uint32(in.upTo(1<<32-1))
 	switch o.Kind {
 	case engine.RequestRun:
-		r.run(&in, table)
+		r.parseRun(&in, table)
 	case engine.RequestDecline:
-		r.work(&in, table)
+		r.parseWork(&in, table)
 	case engine.RequestCommit:
-		o.Quiet, o.Keep = in.byte() != 0, in.byte() != 0
+		o.NoResponse, o.RetainOutcome = in.byte() != 0, in.byte() != 0
 	case engine.RequestAbort:
-		o.Quiet, o.Again = in.byte() != 0, in.byte() != 0
+		o.NoResponse, o.WillRetry = in.byte() != 0, in.byte() != 0
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		o.From = in.incarnation()
 	}
-	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline || (o.To != 0) != (kind >= toOther) {
+	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline || (o.To != 0) != (kind >= hasTargetFlag) {
 		in.fail()
 	}
 	r.args = in.argBuf
@@ -177,11 +177,11 @@ func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 }
 
 // keptItems bounds the memory that Release keeps, in words, steps or locks. A full group of sagas fits.
-const keptItems = 2048
+const maxReusedItems = 2048
 
 // Release releases the memory of frames that parsed orders refer to, and buffers with more than keptItems.
 func (r *SagaRequestParser) Release() {
-	if cap(r.args) > keptItems || cap(r.steps) > keptItems || cap(r.locks) > keptItems || cap(r.request.Work) > keptItems {
+	if cap(r.args) > maxReusedItems || cap(r.steps) > maxReusedItems || cap(r.locks) > maxReusedItems || cap(r.request.Work) > maxReusedItems {
 		*r = SagaRequestParser{}
 		return
 	}
@@ -192,37 +192,37 @@ func (r *SagaRequestParser) Release() {
 	r.args, r.steps, r.locks, r.request.Work = r.args[:0], r.steps[:0], r.locks[:0], r.request.Work[:0]
 }
 
-func (r *SagaRequestParser) run(in *reader, table *command.Table) {
+func (r *SagaRequestParser) parseRun(in *reader, table *command.Table) {
 	o := &r.request
 	o.Round, o.Proto = uint32(in.upTo(1<<32-1)), in.byte()
-	o.Allowance = engine.Allowance(in.upTo(uint64(engine.Unlimited)))
-	o.Shares, o.Mute = in.byte() != 0, in.byte() != 0
-	o.Prepare = sized(o.Prepare, in.count(1))
-	for i := range o.Prepare {
-		o.Prepare[i] = in.incarnation()
+	o.Limits = engine.LimitClass(in.upTo(uint64(engine.Unlimited)))
+	o.ReadOnly, o.DiscardReplies = in.byte() != 0, in.byte() != 0
+	o.Participants = resize(o.Participants, in.count(1))
+	for i := range o.Participants {
+		o.Participants[i] = in.incarnation()
 	}
-	r.work(in, table)
-	if o.Proto < 2 || o.Proto > 3 || o.Round == 0 || o.Shares && !reads(o) {
+	r.parseWork(in, table)
+	if o.Proto < 2 || o.Proto > 3 || o.Round == 0 || o.ReadOnly && !isReadOnly(o) {
 		in.fail()
 	}
 }
 
-func (r *SagaRequestParser) work(in *reader, table *command.Table) {
-	const leastWork, leastLock, leastStep = 4, 4, 5 // bytes
+func (r *SagaRequestParser) parseWork(in *reader, table *command.Table) {
+	const minWork, minLock, minStep = 4, 4, 5 // bytes
 	o := &r.request
-	o.Work = sized(o.Work, in.count(leastWork))
+	o.Work = resize(o.Work, in.count(minWork))
 	for i := range o.Work {
 		w := &o.Work[i]
 		w.Shard, w.Epoch = in.upTo(slot.Count-1), in.uint()
 		from := len(r.locks)
-		for range in.count(leastLock) {
+		for range in.count(minLock) {
 			l := engine.Lock{Key: locks.Key{Name: string(in.bytes()), DB: in.db()}}
 			l.All, l.Serve = in.byte() != 0, in.byte() != 0
 			r.locks = append(r.locks, l)
 		}
 		w.Locks = r.locks[from:len(r.locks):len(r.locks)]
 		from = len(r.steps)
-		for range in.count(leastStep) {
+		for range in.count(minStep) {
 			r.steps = append(r.steps, engine.SagaStep{})
 			in.step(&r.steps[len(r.steps)-1], table)
 		}
@@ -233,7 +233,7 @@ func (r *SagaRequestParser) work(in *reader, table *command.Table) {
 }
 
 // reads tells whether an OrderRun only reads keys.
-func reads(o *engine.SagaRequest) bool {
+func isReadOnly(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool {
 		return slices.ContainsFunc(w.Locks, func(l engine.Lock) bool { return l.All || l.Serve }) ||
 			slices.ContainsFunc(w.Steps, func(s engine.SagaStep) bool {
@@ -243,7 +243,7 @@ func reads(o *engine.SagaRequest) bool {
 }
 
 // sized returns list with n zero elements.
-func sized[T any](list []T, n int) []T {
+func resize[T any](list []T, n int) []T {
 	if cap(list) < n {
 		return make([]T, n)
 	}
@@ -259,28 +259,28 @@ func (r *reader) incarnation() directory.IncarnationID {
 }
 
 func (r *reader) step(s *engine.SagaStep, table *command.Table) {
-	how := r.byte()
-	s.Expect, how = engine.Expectation(how>>stepExpectShift), how&(1<<stepExpectShift-1)
-	if s.Expect > engine.ExpectError || s.Expect != engine.ExpectAny && how == stepWaits {
+	flags := r.byte()
+	s.Expect, flags = engine.Expectation(flags>>stepExpectShift), flags&(1<<stepExpectShift-1)
+	if s.Expect > engine.ExpectError || s.Expect != engine.ExpectAny && flags == stepWaits {
 		r.fail()
 		return
 	}
-	if how&stepClient != 0 {
+	if flags&stepClient != 0 {
 		s.Client = engine.Client{
-			ID: r.uint(), Tracks: how&stepTracks != 0, NoLoop: how&stepNoLoop != 0, Untouched: how&stepUntouched != 0,
+			ID: r.uint(), Tracks: flags&stepTracks != 0, NoLoop: flags&stepNoLoop != 0, NoTouch: flags&stepNoTouch != 0,
 		}
-		if how &^= stepClient; how == stepWaits {
+		if flags &^= stepClient; flags == stepWaits {
 			r.fail()
 			return
 		}
 	}
-	switch how {
+	switch flags {
 	case stepRuns:
 		s.Cmd = r.command(table)
 	case stepWaits:
-		kind := r.upTo(waiterProbes | waiterEnds | uint64(keyspace.Stream))
-		s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterEnds), Ends: kind&waiterEnds != 0}
-		if kind&waiterProbes != 0 {
+		kind := r.upTo(waiterHasProbe | waiterFailsIfDeleted | uint64(keyspace.Stream))
+		s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted), FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
+		if kind&waiterHasProbe != 0 {
 			s.Wait.Probe = r.command(table)
 		}
 		if s.Wait.Kind > keyspace.Stream {
@@ -300,22 +300,22 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	from := len(r.argBuf)
 	r.argBuf = r.args(r.argBuf)
 	s.Args = r.argBuf[from:len(r.argBuf):len(r.argBuf)]
-	if r.bad || !sound(s) {
+	if r.bad || !validStep(s) {
 		r.fail()
 	}
 }
 
 // sound tells whether a step has as many words as its command needs, and its key where the table says. Handlers rely
 // on that.
-func sound(s *engine.SagaStep) bool {
+func validStep(s *engine.SagaStep) bool {
 	switch {
 	case s.Key >= len(s.Args):
 		return false
 	case s.Wait != nil:
 		return s.Key > 0 && s.Wait.Saga != 0
 	}
-	if s.Each != nil && (s.Key == 0 || s.Cmd.Flags&command.ReadOnly == 0 || !s.Each.Sound()) {
+	if s.Each != nil && (s.Key == 0 || s.Cmd.Flags&command.ReadOnly == 0 || !s.Each.Valid()) {
 		return false
 	}
-	return s.Key == s.Cmd.KeyPos && s.Cmd.AdmitsArity(len(s.Args))
+	return s.Key == s.Cmd.KeyPos && s.Cmd.AcceptsArgCount(len(s.Args))
 }

@@ -9,7 +9,7 @@ import (
 // The memory of a large order is not kept, nor what the words of any name.
 func TestOrdersRelease(t *testing.T) {
 	var r SagaRequestParser
-	r.locks = make([]engine.Lock, keptItems+1)
+	r.locks = make([]engine.Lock, maxReusedItems+1)
 	r.Release()
 	if r.locks != nil {
 		t.Error("a large order is kept")

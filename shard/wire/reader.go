@@ -28,9 +28,9 @@ func (r *reader) uint() uint64 {
 }
 
 // upTo returns a number that must not be above most.
-func (r *reader) upTo(most uint64) int {
+func (r *reader) upTo(limit uint64) int {
 	v := r.uint()
-	if v > most {
+	if v > limit {
 		r.fail()
 		return 0
 	}

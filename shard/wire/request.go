@@ -24,7 +24,7 @@ type Request struct {
 	// User is the name of the user whose rules a call must obey, nil: it may do everything.
 	User []byte
 	// Allowance is engine.Normal or engine.Probation.
-	Allowance engine.Allowance
+	Limits engine.LimitClass
 	// Burst is the zero value unless the client has other requests in flight.
 	Burst Burst
 }
@@ -40,11 +40,11 @@ const (
 
 // What is added to the version of the protocol if the client's id follows.
 const (
-	clientTracks    = 16
-	clientNoLoop    = 32
-	clientUntouched = 64
-	clientUser      = 128 // its user follows the id
-	clientFlags     = clientTracks | clientNoLoop | clientUntouched | clientUser
+	clientTracks  = 16
+	clientNoLoop  = 32
+	clientNoTouch = 64
+	clientUser    = 128 // its user follows the id
+	clientFlags   = clientTracks | clientNoLoop | clientNoTouch | clientUser
 )
 
 // AppendRequest appends r.
@@ -57,8 +57,8 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Client.NoLoop {
 		proto |= clientNoLoop
 	}
-	if r.Client.Untouched {
-		proto |= clientUntouched
+	if r.Client.NoTouch {
+		proto |= clientNoTouch
 	}
 	if r.User != nil {
 		proto |= clientUser
@@ -66,7 +66,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Burst.Number != 0 {
 		proto |= inBurst
 	}
-	if r.Allowance == engine.Probation {
+	if r.Limits == engine.Probation {
 		proto |= onProbation
 	}
 	if dst = append(dst, byte(r.DB), proto); proto&clientFlags != 0 {
@@ -114,7 +114,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	proto := in.byte()
 	if r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), (engine.Client{}); proto&clientFlags != 0 {
 		r.Client = engine.Client{
-			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0, Untouched: proto&clientUntouched != 0,
+			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0, NoTouch: proto&clientNoTouch != 0,
 		}
 	}
 	if r.Burst = (Burst{}); proto&inBurst != 0 {
@@ -122,8 +122,8 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			in.fail()
 		}
 	}
-	if r.Allowance = engine.Normal; proto&onProbation != 0 {
-		r.Allowance = engine.Probation
+	if r.Limits = engine.Normal; proto&onProbation != 0 {
+		r.Limits = engine.Probation
 	}
 	if r.User = nil; proto&clientUser != 0 {
 		if r.User = in.bytes(); r.User == nil {
@@ -140,14 +140,14 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	if err := in.end(); err != nil {
 		return err
 	}
-	if !r.Cmd.AdmitsArity(len(r.Args)) {
+	if !r.Cmd.AcceptsArgCount(len(r.Args)) {
 		return ErrMalformed
 	}
 	return nil
 }
 
 func (r *reader) command(table *command.Table) *command.Info {
-	info := table.Numbered(r.uint())
+	info := table.ByNumber(r.uint())
 	if info == nil {
 		r.fail()
 		return table.ByID(0)
@@ -174,9 +174,9 @@ func (r *reader) args(into [][]byte) [][]byte {
 }
 
 // Run returns the request for an engine.
-func (r *Request) Run(out *reply.Writer, now int64) engine.Request {
+func (r *Request) ToEngine(out *reply.Writer, now int64) engine.Request {
 	return engine.Request{
 		Cmd: r.Cmd, DB: r.DB, Slot: r.Slot, Key: r.Cmd.KeyPos, Args: r.Args, Out: out, Now: now, Epoch: r.Epoch,
-		Client: r.Client, Allowance: r.Allowance,
+		Client: r.Client, Limits: r.Limits,
 	}
 }

@@ -107,18 +107,18 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	switch o.Kind {
 	case engine.RequestRun:
 		o.Round, o.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
-		o.Mute = rapid.Bool().Draw(t, "mute")
+		o.DiscardReplies = rapid.Bool().Draw(t, "mute")
 		for range rapid.IntRange(0, 3).Draw(t, "prepare") {
-			o.Prepare = append(o.Prepare, drawProcess(t))
+			o.Participants = append(o.Participants, drawProcess(t))
 		}
-		o.Shares = rapid.Bool().Draw(t, "shares")
+		o.ReadOnly = rapid.Bool().Draw(t, "shares")
 		drawWork(t, table, o)
 	case engine.RequestDecline:
 		drawWork(t, table, o)
 	case engine.RequestCommit:
-		o.Quiet, o.Keep = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
+		o.NoResponse, o.RetainOutcome = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
 	case engine.RequestAbort:
-		o.Quiet, o.Again = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
+		o.NoResponse, o.WillRetry = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		o.From = drawProcess(t)
 	}
@@ -137,14 +137,14 @@ func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 			w.Locks = append(w.Locks, engine.Lock{
 				Key: locks.Key{
 					Name: rapid.String().Draw(t, "name"), DB: uint8(rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db")),
-					All: !o.Shares && rapid.Bool().Draw(t, "all"),
+					All: !o.ReadOnly && rapid.Bool().Draw(t, "all"),
 				},
-				Serve: !o.Shares && rapid.Bool().Draw(t, "serve"),
+				Serve: !o.ReadOnly && rapid.Bool().Draw(t, "serve"),
 			})
 		}
 		for range rapid.IntRange(0, 4).Draw(t, "steps") {
 			s := drawStep(t, table)
-			if !o.Shares || s.Wait == nil && s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 {
+			if !o.ReadOnly || s.Wait == nil && s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 {
 				w.Steps = append(w.Steps, s)
 			}
 		}
@@ -175,7 +175,7 @@ func drawAnswer(t *rapid.T) *engine.SagaResponse {
 			a.Ends = append(a.Ends, end)
 		}
 	case engine.ResponseCommitted:
-		a.Kept = rapid.Bool().Draw(t, "kept")
+		a.OutcomeRetained = rapid.Bool().Draw(t, "kept")
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
 		a.Round = rapid.Uint32().Draw(t, "round")
 	case engine.ResponseKeyOffered:
@@ -197,7 +197,7 @@ func TestRequestsComeBack(t *testing.T) {
 		if !reflect.DeepEqual(&got, want) {
 			t.Fatalf("got %+v, want %+v", &got, want)
 		}
-		run := got.Run(nil, 7)
+		run := got.ToEngine(nil, 7)
 		if run.Cmd != want.Cmd || run.Key != want.Cmd.KeyPos || run.Epoch != want.Epoch || run.Now != 7 || run.Slot != want.Slot {
 			t.Fatalf("runs as %+v", run)
 		}
@@ -230,8 +230,8 @@ func TestOrdersComeBack(t *testing.T) {
 
 // plain makes lists of an order nil that are empty.
 func plain(o *engine.SagaRequest) *engine.SagaRequest {
-	if len(o.Prepare) == 0 {
-		o.Prepare = nil
+	if len(o.Participants) == 0 {
+		o.Participants = nil
 	}
 	if len(o.Work) == 0 {
 		o.Work = nil

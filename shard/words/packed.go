@@ -30,7 +30,7 @@ func (p Packed) Next() (arg []byte, rest Packed) {
 }
 
 // Sound tells whether p, which has come from elsewhere, is whole words.
-func (p Packed) Sound() bool {
+func (p Packed) Valid() bool {
 	for len(p) > 0 {
 		size, at := binary.Uvarint(p)
 		if at <= 0 || size > uint64(len(p)-at) {

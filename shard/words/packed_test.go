@@ -23,11 +23,11 @@ func TestPacked(t *testing.T) {
 			for _, at := range starts {
 				whole = whole || at == end
 			}
-			if p[:end].Sound() != whole {
+			if p[:end].Valid() != whole {
 				t.Fatalf("%x of %x: sound is %v", p[:end], p, !whole)
 			}
 		}
-		if !p.Sound() {
+		if !p.Valid() {
 			t.Fatalf("%x is not sound", p)
 		}
 		for _, w := range want {

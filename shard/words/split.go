@@ -4,7 +4,7 @@ package words
 // are not balanced.
 func Split(line string) (args []string, ok bool) {
 	b := []byte(line)
-	if !Cut(b, func(from, to int) { args = append(args, string(b[from:to])) }) {
+	if !SplitInPlace(b, func(from, to int) { args = append(args, string(b[from:to])) }) {
 		return nil, false
 	}
 	return args, true
@@ -12,7 +12,7 @@ func Split(line string) (args []string, ok bool) {
 
 // Cut is Split without copies: it calls word with the bounds of each word. Quoted text is decoded in place, as it
 // never grows.
-func Cut(line []byte, word func(from, to int)) bool {
+func SplitInPlace(line []byte, emit func(from, to int)) bool {
 	for i := 0; ; {
 		for i < len(line) && isSpace(line[i]) {
 			i++
@@ -24,7 +24,7 @@ func Cut(line []byte, word func(from, to int)) bool {
 		if !ok {
 			return false
 		}
-		word(i, end)
+		emit(i, end)
 		i = next
 	}
 }

@@ -6,17 +6,17 @@ func Clone(args [][]byte) [][]byte {
 	for _, a := range args {
 		size += len(a)
 	}
-	buf, own := make([]byte, 0, size), make([][]byte, len(args))
-	copyTo(buf, own, args)
-	return own
+	buf, clone := make([]byte, 0, size), make([][]byte, len(args))
+	copyTo(buf, clone, args)
+	return clone
 }
 
 // copyTo appends the words to buf, which has room for them, makes own name
 // them there, and returns buf.
-func copyTo(buf []byte, own, args [][]byte) []byte {
+func copyTo(buf []byte, clone, args [][]byte) []byte {
 	for i, a := range args {
 		buf = append(buf, a...)
-		own[i] = buf[len(buf)-len(a) : len(buf) : len(buf)]
+		clone[i] = buf[len(buf)-len(a) : len(buf) : len(buf)]
 	}
 	return buf
 }
@@ -50,11 +50,11 @@ func (w *List) Clone(args [][]byte) [][]byte {
 	}
 	n := len(w.args)
 	w.args = w.args[:n+len(args)]
-	own := w.args[n:len(w.args):len(w.args)]
-	w.bytes = copyTo(w.bytes, own, args)
+	clone := w.args[n:len(w.args):len(w.args)]
+	w.bytes = copyTo(w.bytes, clone, args)
 	w.size += size
 	w.count += len(args)
-	return own
+	return clone
 }
 
 // Size returns how many bytes the words have.

@@ -23,9 +23,9 @@ func newBench(b *testing.B, argc ...string) *bench {
 	h := enginetest.New(b, zset.Commands)
 	h.Config.Notify = 0
 	args := line(argc...)
-	info, refusal := h.Table.Resolve(args)
-	if refusal != "" {
-		b.Fatal(refusal)
+	info, errReply := h.Table.Resolve(args)
+	if errReply != "" {
+		b.Fatal(errReply)
 	}
 	x := &bench{h: h, req: engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Now: h.Now}}
 	x.req.Out = &x.out
@@ -52,7 +52,7 @@ func BenchmarkZaddFill(b *testing.B) {
 		if n++; n == members {
 			b.StopTimer()
 			x.h.Do("ZREMRANGEBYRANK z 0 -1")
-			for x.h.Engine.KS.Garbage() {
+			for x.h.Engine.KS.HasGarbage() {
 				x.h.Engine.KS.Collect(1 << 20)
 			}
 			n = 0

@@ -69,19 +69,19 @@ func strtod(b []byte) (v float64, ok bool) {
 }
 
 // end tells that a bound is one of the ends of all strings.
-type end int8
+type lexLimit int8
 
 const (
-	within   end = iota
-	least        // "-"
-	greatest     // "+"
+	finite   lexLimit = iota
+	minusInf          // "-"
+	plusInf           // "+"
 )
 
 // lexBound is an end of a range of strings.
 type lexBound struct {
-	text []byte
-	end  end
-	open bool
+	text  []byte
+	limit lexLimit
+	open  bool
 }
 
 // lexRange is a range of strings.
@@ -101,9 +101,9 @@ func parseLexBound(b []byte) (bound lexBound, ok bool) {
 	alone := len(b) == 1 || b[1] == 0 // Redis looks for the end of a C string
 	switch {
 	case b[0] == '-' && alone:
-		return lexBound{end: least, open: true}, true
+		return lexBound{limit: minusInf, open: true}, true
 	case b[0] == '+' && alone:
-		return lexBound{end: greatest, open: true}, true
+		return lexBound{limit: plusInf, open: true}, true
 	case b[0] == '(':
 		return lexBound{text: b[1:], open: true}, true
 	case b[0] == '[':
@@ -114,10 +114,10 @@ func parseLexBound(b []byte) (bound lexBound, ok bool) {
 
 // compare compares a member with the bound.
 func (b *lexBound) compare(member []byte) int {
-	switch b.end {
-	case least:
+	switch b.limit {
+	case minusInf:
 		return 1
-	case greatest:
+	case plusInf:
 		return -1
 	}
 	return bytes.Compare(member, b.text)
@@ -125,11 +125,11 @@ func (b *lexBound) compare(member []byte) int {
 
 // empty tells that nothing can be in the range.
 func (r *lexRange) empty() bool {
-	if r.min.end == within && r.max.end == within {
+	if r.min.limit == finite && r.max.limit == finite {
 		c := bytes.Compare(r.min.text, r.max.text)
 		return c > 0 || c == 0 && (r.min.open || r.max.open)
 	}
-	return r.min.end == greatest || r.max.end == least
+	return r.min.limit == plusInf || r.max.limit == minusInf
 }
 
 func (r *lexRange) aboveMin(member []byte) bool {

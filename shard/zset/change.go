@@ -12,9 +12,9 @@ import (
 
 // Add adds a member that Find has not found. The set takes its large form if
 // the set, or the member, goes over the limits of the small one.
-func (z *ZSet) Add(cfg *engine.Config, at Place, member []byte, score float64) {
-	if z.large == nil && !z.admits(cfg, member) {
-		z.enlarge()
+func (z *ZSet) Add(cfg *engine.Config, at Position, member []byte, score float64) {
+	if z.large == nil && !z.fitsPack(cfg, member) {
+		z.convertToLarge()
 		at.hash = z.ks.HashOf(member)
 	}
 	if z.large != nil {
@@ -26,7 +26,7 @@ func (z *ZSet) Add(cfg *engine.Config, at Place, member []byte, score float64) {
 }
 
 // Rescore changes the score of the member at a place.
-func (z *ZSet) Rescore(at Place, member []byte, score float64) {
+func (z *ZSet) Rescore(at Position, member []byte, score float64) {
 	if z.large != nil {
 		z.large.Rescore(at, member, score)
 		return
@@ -37,7 +37,7 @@ func (z *ZSet) Rescore(at Place, member []byte, score float64) {
 }
 
 // Remove removes the member at a place.
-func (z *ZSet) Remove(at Place, member []byte) {
+func (z *ZSet) Remove(at Position, member []byte) {
 	if z.large != nil {
 		z.large.Remove(at, member)
 		return
@@ -67,20 +67,20 @@ func (z *ZSet) edit() {
 	case z.ref != 0:
 		z.pack = z.ks.EditPacked(z.key, z.ref)
 	default:
-		z.pack = listpack.Init(z.ks.Spacious(nil, firstBytes))
+		z.pack = listpack.Init(z.ks.GrowPacked(nil, initialPackBytes))
 	}
 	z.edited = true
 }
 
 // firstBytes is room for most sorted sets when they are made.
-const firstBytes = 512
+const initialPackBytes = 512
 
 // insert adds an element to the pack.
 func (z *ZSet) insert(member []byte, score float64) {
 	var scratch [maxScoreText]byte
 	text := appendScore(scratch[:0], score)
 	m, s := listpack.Str(member), listpack.Str(text)
-	z.pack = packInsert(z.ks.Spacious(z.pack, m.Size()+s.Size()), member, score, text)
+	z.pack = packInsert(z.ks.GrowPacked(z.pack, m.Size()+s.Size()), member, score, text)
 }
 
 // Store ends the changes of a small set, and makes the key if there is none.
@@ -98,7 +98,7 @@ func (z *ZSet) Store() {
 }
 
 // enlarge gives the set its large form.
-func (z *ZSet) enlarge() {
+func (z *ZSet) convertToLarge() {
 	if z.ref != 0 {
 		z.edit() // so that it can be undone
 	}
@@ -108,7 +108,7 @@ func (z *ZSet) enlarge() {
 		l.insert(l.ks.HashOf(member), member, cur.Score())
 	}
 	if z.ref != 0 {
-		z.ref = z.ks.Enlarge(z.key, z.ref, l)
+		z.ref = z.ks.ConvertToObject(z.key, z.ref, l)
 	} else {
 		z.ref = z.ks.PutObject(z.key, 0, l, 0)
 	}
@@ -131,7 +131,7 @@ func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 		c.KS.PutObject(&c.Key, r, l, 0)
 		return
 	}
-	pack := listpack.Init(c.KS.Spacious(nil, total))
+	pack := listpack.Init(c.KS.GrowPacked(nil, total))
 	var scratch [maxScoreText]byte
 	for i := 0; i < len(pairs); i += 2 {
 		pack = pack.Append(pairs[i]).Append(appendScore(scratch[:0], ScoreOf(pairs[i+1])))

@@ -33,9 +33,9 @@ var (
 	smallEntriesSpec = internalSpec(413, "~zfew", 3, command.ReadOnly, command.RO|command.Access)
 	scoresSpec       = internalSpec(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
 	storeSpec        = internalSpec(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
-	chunkSpec        = internalSpec(461, Part, 4, command.ReadOnly, command.RO|command.Access)
-	selectSmallSpec  = internalSpec(462, Chosen, -5, command.ReadOnly, command.RO|command.Access)
-	extendSpec       = internalSpec(463, Extend, -2, command.Write|command.DenyOOM, command.RW|command.Insert)
+	chunkSpec        = internalSpec(461, ChunkStep, 4, command.ReadOnly, command.RO|command.Access)
+	selectSmallSpec  = internalSpec(462, SelectSmallStep, -5, command.ReadOnly, command.RO|command.Access)
+	extendSpec       = internalSpec(463, ExtendStep, -2, command.Write|command.DenyOOM, command.RW|command.Insert)
 	popSpec          = internalSpec(315, "~zpop", 3, command.Write, command.RW|command.Access|command.Delete)
 	popManySpec      = internalSpec(314, "~zmpop", 4, command.Write, command.RW|command.Access|command.Delete)
 )
@@ -43,40 +43,40 @@ var (
 // Names of the steps that handle a large sorted set in slices.
 const (
 	// Part takes a key, a rank and a number, and replies with about so many elements from there on, see ReadPart.
-	Part = "~zpart"
+	ChunkStep = "~zpart"
 	// Chosen takes a key, a number and what ZRANGESTORE has behind its source. It replies with member, score, … of what
 	// that selects, in rising order; if these are more elements than the number, with the rank of the first and how many
 	// there are.
-	Chosen = "~zchosen"
+	SelectSmallStep = "~zchosen"
 	// Extend takes a key and member, score, …, and puts these behind the last ones that the same saga has stored.
-	Extend = "~zextend"
+	ExtendStep = "~zextend"
 )
 
 // partBytes is about how many bytes an answer to Part has at most.
-const partBytes = 1 << 20
+const maxChunkBytes = 1 << 20
 
-func part(c *engine.Ctx) {
+func chunk(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok || r == 0 {
 		return
 	}
 	first, _ := num.ParseInt(c.Args[2]) // both are a program's
-	most, _ := num.ParseInt(c.Args[3])
+	limit, _ := num.ParseInt(c.Args[3])
 	n, start := uint64(0), len(c.Out.Buf)
-	c.Out.Buf = append(c.Out.Buf, make([]byte, partHead)...)
-	at := z.walk(Window{int(first), min(int(most), z.Len()-int(first))}, false)
-	for ; at.left > 0 && len(c.Out.Buf)-start < partBytes; at.advance() {
+	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
+	at := z.walk(Window{int(first), min(int(limit), z.Len()-int(first))}, false)
+	for ; at.left > 0 && len(c.Out.Buf)-start < maxChunkBytes; at.advance() {
 		writeEntry(c, &at.Cursor)
 		n++
 	}
 	binary.LittleEndian.PutUint64(c.Out.Buf[start:], n)
 }
 
-const partHead = 8 // bytes
+const chunkHeaderBytes = 8 // bytes
 
 // ReadPart returns how many elements an answer to Part has, and these: member, score, …, as bulk strings.
-func ReadPart(answer []byte) (n int, entries []byte) {
-	return int(binary.LittleEndian.Uint64(answer)), answer[partHead:]
+func ParseChunk(resp []byte) (n int, entries []byte) {
+	return int(binary.LittleEndian.Uint64(resp)), resp[chunkHeaderBytes:]
 }
 
 // entries (~zentries key) replies with member, score, … of all elements.
@@ -93,7 +93,7 @@ func entries(c *engine.Ctx) {
 }
 
 // few (~zfew key most) is entries if there are no more than so many elements, else it replies with their number.
-func few(c *engine.Ctx) {
+func smallEntries(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok {
 		return
@@ -102,8 +102,8 @@ func few(c *engine.Ctx) {
 	if r != 0 {
 		n = z.Len()
 	}
-	switch most, _ := num.ParseInt(c.Args[2]); { // a program's number
-	case int64(n) > most:
+	switch limit, _ := num.ParseInt(c.Args[2]); { // a program's number
+	case int64(n) > limit:
 		c.Out.Int(int64(n))
 	case n == 0:
 		c.Out.Array(0)
@@ -144,14 +144,14 @@ func scores(c *engine.Ctx) {
 	}
 }
 
-func chosen(c *engine.Ctx) {
-	most, _ := num.ParseInt(c.Args[2]) // a program's
+func selectSmall(c *engine.Ctx) {
+	limit, _ := num.ParseInt(c.Args[2]) // a program's
 	c.Args = slices.Delete(slices.Clone(c.Args), 2, 3)
-	choose(c, int(most))
+	writeSelection(c, int(limit))
 }
 
 // choose replies as Chosen says.
-func choose(c *engine.Ctx, most int) {
+func writeSelection(c *engine.Ctx, limit int) {
 	q := rangeQuery{store: true}
 	if !q.parse(c) {
 		return
@@ -165,7 +165,7 @@ func choose(c *engine.Ctx, most int) {
 		return
 	}
 	w := q.window(&z)
-	if w.N <= most {
+	if w.N <= limit {
 		writeEntries(c, &z, w)
 		return
 	}
@@ -184,14 +184,14 @@ func store(c *engine.Ctx) {
 		if r != 0 {
 			c.KS.Remove(&c.Key, r)
 			c.Changed(engine.NotifyGeneric, "del")
-			c.Ready()
+			c.SignalReady()
 		}
 		c.Out.Int(0)
 		return
 	}
 	put(c, r, pairs)
 	c.Changed(engine.NotifyZSet, string(c.Args[2]))
-	c.Ready()
+	c.SignalReady()
 	c.Out.Int(int64(len(pairs) / 2))
 }
 
@@ -217,7 +217,7 @@ func popOne(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
-	from := popEnd(c.Is(2, MaxArg))
+	from := popEnd(c.ArgIs(2, MaxArg))
 	w := z.popWindow(from, 1)
 	c.Out.Array(3)
 	c.Out.Bulk(c.Args[1])
@@ -236,7 +236,7 @@ func popMany(c *engine.Ctx) {
 	if !ok {
 		panic("zset: ~zmpop with a count that is no number")
 	}
-	from := popEnd(c.Is(2, MaxArg))
+	from := popEnd(c.ArgIs(2, MaxArg))
 	w := z.popWindow(from, count)
 	c.Out.Array(2)
 	c.Out.Bulk(c.Args[1])

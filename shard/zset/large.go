@@ -51,7 +51,7 @@ func (l *large) Len() int { return l.ranks.Len() }
 // Member implements ranktree.Members.
 func (l *large) Member(ref uint32) []byte { return l.arena.Key(data.Ref(ref)) }
 
-func (l *large) find(member []byte) (at Place) {
+func (l *large) find(member []byte) (at Position) {
 	at.hash = l.ks.HashOf(member)
 	at.ref = l.members.Find(l.arena, at.hash, member)
 	if at.Found = at.ref != 0; at.Found {
@@ -105,10 +105,10 @@ func (l *large) removeRange(first, n int) {
 // rankOf returns how many elements are before a bound, or with after before the
 // first that is greater.
 func (l *large) rankOf(b *lexBound, after bool) int {
-	switch b.end {
-	case least:
+	switch b.limit {
+	case minusInf:
 		return 0
-	case greatest:
+	case plusInf:
 		return l.ranks.Len()
 	}
 	return l.ranks.RankMember(b.text, after)

@@ -11,20 +11,20 @@ func (l *large) Add(hash uint64, member []byte, score float64) {
 }
 
 // Rescore changes the score of the member at a place.
-func (l *large) Rescore(at Place, member []byte, score float64) {
+func (l *large) Rescore(at Position, member []byte, score float64) {
 	l.ks.WillSet(l, at.hash, member, at.ref)
 	l.rescore(at.ref, score)
 }
 
 // Remove removes the member at a place.
-func (l *large) Remove(at Place, member []byte) {
+func (l *large) Remove(at Position, member []byte) {
 	l.ks.WillSet(l, at.hash, member, at.ref)
 	l.remove(at.ref, at.hash)
 }
 
 // RemoveRange removes n elements from rank first on.
 func (l *large) RemoveRange(first, n int) {
-	if l.ks.Reported() {
+	if l.ks.Observed() {
 		it := l.ranks.At(first)
 		for range n {
 			member := l.Member(it.Ref())

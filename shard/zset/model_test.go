@@ -56,14 +56,14 @@ func (m model) check(t *rapid.T, z *ZSet) {
 		t.Fatalf("%d elements, want %d", z.Len(), len(m))
 	}
 	up := z.walk(Window{0, len(m)}, false)
-	down := z.walk(Window{0, len(m)}, true)
+	reverse := z.walk(Window{0, len(m)}, true)
 	for i, want := range m {
 		last := m[len(m)-1-i]
 		if !bytes.Equal(up.Member(), want.member) || up.Score() != want.score {
 			t.Fatalf("rank %d is %q %v, want %q %v", i, up.Member(), up.Score(), want.member, want.score)
 		}
-		if !bytes.Equal(down.Member(), last.member) {
-			t.Fatalf("rank %d from the end is %q, want %q", i, down.Member(), last.member)
+		if !bytes.Equal(reverse.Member(), last.member) {
+			t.Fatalf("rank %d from the end is %q, want %q", i, reverse.Member(), last.member)
 		}
 		if at := z.Find(want.member); !at.Found || at.Score != want.score {
 			t.Fatalf("%q is not found with %v", want.member, want.score)
@@ -72,9 +72,9 @@ func (m model) check(t *rapid.T, z *ZSet) {
 			t.Fatalf("%q has rank %d, want %d", want.member, rank, i)
 		}
 		up.advance()
-		down.advance()
+		reverse.advance()
 	}
-	if up.Valid() || down.Valid() {
+	if up.Valid() || reverse.Valid() {
 		t.Fatal("a walk goes on behind the last element")
 	}
 }
@@ -89,7 +89,7 @@ func (m model) checkScores(t *rapid.T, z *ZSet, r scoreRange) {
 			n++
 		}
 	}
-	if got := z.scores(&r); got.N != n || n > 0 && got.First != first {
+	if got := z.scoreWindow(&r); got.N != n || n > 0 && got.First != first {
 		t.Fatalf("%+v selects %+v, want %d from %d on", r, got, n, first)
 	}
 }
@@ -141,7 +141,7 @@ func TestModel(t *testing.T) {
 			before, modelBefore := describe(z), slices.Clone(m)
 			undone := rapid.Bool().Draw(t, "undone")
 			if undone {
-				ks.Record(&j)
+				ks.SetJournal(&j)
 			}
 			for range rapid.IntRange(1, 15).Draw(t, "changes") {
 				m.one(t, cfg, z)
@@ -158,7 +158,7 @@ func TestModel(t *testing.T) {
 			if !undone {
 				continue
 			}
-			ks.Record(nil)
+			ks.SetJournal(nil)
 			ks.Rollback(&j)
 			z = open()
 			if got := describe(z); got != before {
@@ -177,19 +177,19 @@ func TestRanks(t *testing.T) {
 	ks.KeyInSlot(&key, 0, 0, []byte("z"))
 	z := At(ks, &key, 0)
 	for _, member := range []string{"a", "b", "c", "d"} {
-		z.Add(engine.DefaultConfig(), Place{}, []byte(member), 0)
+		z.Add(engine.DefaultConfig(), Position{}, []byte(member), 0)
 	}
-	const most, least = 1<<63 - 1, -1 << 63
+	const limit, least = 1<<63 - 1, -1 << 63
 	for _, c := range []struct {
 		start, stop int64
 		reverse     bool
 		want        Window
 	}{
-		{0, -1, false, Window{0, 4}}, {least, most, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
+		{0, -1, false, Window{0, 4}}, {least, limit, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
 		{0, 1, true, Window{2, 2}}, {-1, -1, true, Window{0, 1}}, {2, 1, false, Window{}}, {4, 9, false, Window{}},
-		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, least, true, Window{}}, {most, most, false, Window{}},
+		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, least, true, Window{}}, {limit, limit, false, Window{}},
 	} {
-		if got := z.ranks(c.start, c.stop, c.reverse); got != c.want {
+		if got := z.rankWindow(c.start, c.stop, c.reverse); got != c.want {
 			t.Errorf("ranks %d to %d, reverse %t: %+v, want %+v", c.start, c.stop, c.reverse, got, c.want)
 		}
 	}

@@ -56,7 +56,7 @@ func (z *ZSet) Len() int {
 
 // Place is where a member is in a sorted set, or that it is not there. A change
 // of the set ends its use.
-type Place struct {
+type Position struct {
 	Found bool
 	Score float64 // if found
 
@@ -66,7 +66,7 @@ type Place struct {
 }
 
 // Find returns the place of member.
-func (z *ZSet) Find(member []byte) (at Place) {
+func (z *ZSet) Find(member []byte) (at Position) {
 	if z.large != nil {
 		return z.large.find(member)
 	}
@@ -93,6 +93,6 @@ func (z *ZSet) Rank(member []byte) (rank int, ok bool) {
 }
 
 // admits tells whether a pack may get one more element with this member.
-func (z *ZSet) admits(cfg *engine.Config, member []byte) bool {
+func (z *ZSet) fitsPack(cfg *engine.Config, member []byte) bool {
 	return z.Len() < cfg.ZSetMaxEntries && len(member) <= cfg.ZSetMaxValue && z.pack.Fits(len(member))
 }

@@ -12,12 +12,12 @@ import (
 // Packer makes a small sorted set of elements that come in any order. Its zero value is ready for use, and it is
 // reused after Reset.
 type Packer struct {
-	elements []unsorted
+	elements []packerElement
 	names    []byte
 	pack     listpack.Pack
 }
 
-type unsorted struct {
+type packerElement struct {
 	score    float64
 	from, to int // of the member, in names
 }
@@ -32,7 +32,7 @@ func (p *Packer) Add(cfg *engine.Config, member []byte, score float64) bool {
 	}
 	from := len(p.names)
 	p.names = append(p.names, member...)
-	p.elements = append(p.elements, unsorted{score, from, len(p.names)})
+	p.elements = append(p.elements, packerElement{score, from, len(p.names)})
 	return true
 }
 
@@ -48,7 +48,7 @@ func (p *Packer) Each(f func(member []byte, score float64)) {
 
 // Pack returns the set as it is kept, valid until the next call.
 func (p *Packer) Pack() []byte {
-	slices.SortFunc(p.elements, func(a, b unsorted) int {
+	slices.SortFunc(p.elements, func(a, b packerElement) int {
 		if c := cmp.Compare(a.score, b.score); c != 0 {
 			return c
 		}

@@ -23,7 +23,7 @@ type rangeQuery struct {
 	store      bool // for ZRANGESTORE
 	withScores bool
 
-	chosen        bool // by was an option
+	hasBy         bool // by was an option
 	offset, count int64
 	start, stop   int64
 	scores        scoreRange
@@ -40,9 +40,9 @@ func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 	q.count = -1
 	for i := 4; i < len(c.Args); i++ {
 		switch {
-		case !q.store && c.Is(i, "WITHSCORES"):
+		case !q.store && c.ArgIs(i, "WITHSCORES"):
 			q.withScores = true
-		case c.Is(i, "LIMIT") && i+2 < len(c.Args):
+		case c.ArgIs(i, "LIMIT") && i+2 < len(c.Args):
 			if q.offset, ok = c.Int(i + 1); !ok {
 				return false
 			}
@@ -50,7 +50,7 @@ func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 				return false
 			}
 			i += 2
-		case q.fixed || !q.option(c, i):
+		case q.fixed || !q.parseOption(c, i):
 			c.Out.Error(reply.ErrSyntax)
 			return false
 		}
@@ -68,14 +68,14 @@ func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 
 // option takes what only ZRANGE and ZRANGESTORE know: REV, and one of BYSCORE and
 // BYLEX.
-func (q *rangeQuery) option(c *engine.Ctx, i int) bool {
+func (q *rangeQuery) parseOption(c *engine.Ctx, i int) bool {
 	switch {
-	case c.Is(i, "REV") && !q.reverse:
+	case c.ArgIs(i, "REV") && !q.reverse:
 		q.reverse = true
-	case c.Is(i, "BYLEX") && !q.chosen:
-		q.by, q.chosen = byLex, true
-	case c.Is(i, "BYSCORE") && !q.chosen:
-		q.by, q.chosen = byScore, true
+	case c.ArgIs(i, "BYLEX") && !q.hasBy:
+		q.by, q.hasBy = byLex, true
+	case c.ArgIs(i, "BYSCORE") && !q.hasBy:
+		q.by, q.hasBy = byScore, true
 	default:
 		return false
 	}
@@ -108,11 +108,11 @@ func (q *rangeQuery) parseBounds(c *engine.Ctx) (ok bool) {
 func (q *rangeQuery) window(z *ZSet) Window {
 	switch q.by {
 	case byScore:
-		return z.scores(&q.scores).limit(q.offset, q.count, q.reverse)
+		return z.scoreWindow(&q.scores).limit(q.offset, q.count, q.reverse)
 	case byLex:
-		return z.strings(&q.members, q.reverse).limit(q.offset, q.count, q.reverse)
+		return z.lexWindow(&q.members, q.reverse).limit(q.offset, q.count, q.reverse)
 	}
-	return z.ranks(q.start, q.stop, q.reverse)
+	return z.rankWindow(q.start, q.stop, q.reverse)
 }
 
 // writeRange answers a range query.
@@ -126,7 +126,7 @@ func writeRange(c *engine.Ctx, q rangeQuery) {
 	case r == 0:
 		c.Out.Array(0)
 	default:
-		if w := q.window(&z); !c.Long(w.N) {
+		if w := q.window(&z); !c.ExceedsBudget(w.N) {
 			writeWindow(c, &z, w, q.reverse, q.withScores)
 		}
 	}

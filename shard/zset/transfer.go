@@ -12,20 +12,20 @@ import (
 // How a sorted set moves to another node: see keyspace.Walk. Its elements travel
 // in the order of its table; the ranks follow from the scores.
 
-var _ keyspace.Tabled = (*large)(nil)
+var _ keyspace.TableObject = (*large)(nil)
 
 // Maker makes sorted sets that come from another node.
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool {
-			return listpack.Valid(content) && listpack.Pack(content).Len() > 0 && scored(content)
+			return listpack.Valid(content) && listpack.Pack(content).Len() > 0 && validPack(content)
 		},
-		Table: func(ks *keyspace.Keyspace) keyspace.Named { return newLarge(ks) },
+		Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newLarge(ks) },
 	}
 }
 
 // scored tells whether a pack is members in order, each with a score.
-func scored(p listpack.Pack) bool {
+func validPack(p listpack.Pack) bool {
 	if p.Len()%2 != 0 {
 		return false
 	}

@@ -8,7 +8,7 @@ type Window struct{ First, N int }
 // ranks returns the window between two ranks, both included, as clients give
 // them: negative ones count from the end. With reverse they count from the
 // greatest element down.
-func (z *ZSet) ranks(start, stop int64, reverse bool) Window {
+func (z *ZSet) rankWindow(start, stop int64, reverse bool) Window {
 	n := int64(z.Len())
 	if start < 0 {
 		start = max(start+n, 0)
@@ -80,7 +80,7 @@ func between(first, end int) Window {
 }
 
 // scores returns the window of the scores in r.
-func (z *ZSet) scores(r *scoreRange) Window {
+func (z *ZSet) scoreWindow(r *scoreRange) Window {
 	if l := z.large; l != nil {
 		return between(l.ranks.RankScore(r.min, r.minOpen), l.ranks.RankScore(r.max, !r.maxOpen))
 	}
@@ -101,7 +101,7 @@ func (z *ZSet) scores(r *scoreRange) Window {
 // scores are all equal; of others a small set gives what Redis gives: all up to the
 // first that is out of range on the far side, walked from the first that is
 // within on the near side, which with reverse is the greater end.
-func (z *ZSet) strings(r *lexRange, reverse bool) Window {
+func (z *ZSet) lexWindow(r *lexRange, reverse bool) Window {
 	if r.empty() {
 		return Window{}
 	}
@@ -114,7 +114,7 @@ func (z *ZSet) strings(r *lexRange, reverse bool) Window {
 		return Window{}
 	}
 	if reverse {
-		return z.stringsDown(r, &last)
+		return z.lexWindowReverse(r, &last)
 	}
 	first := 0
 	for ; cur.Valid() && !r.aboveMin(cur.Member()); cur.Next() {
@@ -128,7 +128,7 @@ func (z *ZSet) strings(r *lexRange, reverse bool) Window {
 }
 
 // stringsDown is strings from the last element down.
-func (z *ZSet) stringsDown(r *lexRange, cur *Cursor) Window {
+func (z *ZSet) lexWindowReverse(r *lexRange, cur *Cursor) Window {
 	end := z.Len()
 	for ; cur.Valid() && !r.belowMax(cur.Member()); cur.Prev() {
 		end--

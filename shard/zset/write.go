@@ -6,7 +6,7 @@ import (
 
 // announce begins a reply of n elements: with scores a flat array in RESP2 and
 // an array of pairs in RESP3.
-func announce(c *engine.Ctx, n int, withScores bool) {
+func writeHeader(c *engine.Ctx, n int, withScores bool) {
 	if withScores && !c.Out.Resp3() {
 		n *= 2
 	}
@@ -29,8 +29,8 @@ func writeElement(c *engine.Ctx, cur *Cursor, withScores bool) {
 // writeWindow replies with the elements of a window, with reverse from its last
 // to its first.
 func writeWindow(c *engine.Ctx, z *ZSet, w Window, reverse, withScores bool) {
-	if c.Slice.Begins() {
-		announce(c, w.N, withScores)
+	if c.Slice.IsFirst() {
+		writeHeader(c, w.N, withScores)
 	}
 	if first, n := c.Slice.Window(w.N); reverse {
 		w = Window{w.First + w.N - first - n, n}

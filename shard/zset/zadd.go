@@ -57,12 +57,12 @@ func zadd(c *engine.Ctx) { add(c, addOptions{}) }
 // add is ZADD, and ZINCRBY, which takes the same options.
 func add(c *engine.Ctx, o addOptions) {
 	pairs := o.parse(c)
-	if refusal := o.check(len(pairs)); refusal != "" {
-		c.Out.Error(refusal)
+	if errReply := o.check(len(pairs)); errReply != "" {
+		c.Out.Error(errReply)
 		return
 	}
-	var few [8]float64
-	scores := few[:0]
+	var buf [8]float64
+	scores := buf[:0]
 	for i := len(c.Args) - len(pairs); i < len(c.Args); i += 2 {
 		score, ok := c.Float(i)
 		if !ok {
@@ -82,17 +82,17 @@ func (o *addOptions) parse(c *engine.Ctx) (pairs [][]byte) {
 	i := 2
 	for ; i < len(c.Args); i++ {
 		switch {
-		case c.Is(i, "NX"):
+		case c.ArgIs(i, "NX"):
 			o.nx = true
-		case c.Is(i, "XX"):
+		case c.ArgIs(i, "XX"):
 			o.xx = true
-		case c.Is(i, "CH"):
+		case c.ArgIs(i, "CH"):
 			o.ch = true
-		case c.Is(i, "INCR"):
+		case c.ArgIs(i, "INCR"):
 			o.incr = true
-		case c.Is(i, "GT"):
+		case c.ArgIs(i, "GT"):
 			o.gt = true
-		case c.Is(i, "LT"):
+		case c.ArgIs(i, "LT"):
 			o.lt = true
 		default:
 			return c.Args[i:]
@@ -118,7 +118,7 @@ func (o *addOptions) check(argc int) reply.Error {
 // addAll gives the second of each of pairs its score.
 func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]byte) {
 	added, updated := 0, 0
-	last := refused
+	last := skipped
 	var score float64
 	for i := range scores {
 		last, score = o.add(c, z, pairs[2*i+1], scores[i])
@@ -135,7 +135,7 @@ func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]
 	z.Store()
 	o.changed(c, added, updated)
 	switch {
-	case o.incr && last == refused:
+	case o.incr && last == skipped:
 		c.Out.Null()
 	case o.incr:
 		c.Out.Double(score)
@@ -164,7 +164,7 @@ func (o *addOptions) changed(c *engine.Ctx, added, updated int) {
 	}
 	c.Changed(engine.NotifyZSet, event)
 	if added > 0 {
-		c.Ready()
+		c.SignalReady()
 	}
 }
 
@@ -172,7 +172,7 @@ func (o *addOptions) changed(c *engine.Ctx, added, updated int) {
 type outcome int
 
 const (
-	refused outcome = iota // by an option
+	skipped outcome = iota // by an option
 	unchanged
 	inserted
 	rescored
@@ -184,13 +184,13 @@ func (o *addOptions) add(c *engine.Ctx, z *ZSet, member []byte, score float64) (
 	at := z.Find(member)
 	if !at.Found {
 		if o.xx {
-			return refused, 0
+			return skipped, 0
 		}
 		z.Add(c.Cfg, at, member, score)
 		return inserted, score
 	}
 	if o.nx {
-		return refused, 0
+		return skipped, 0
 	}
 	if o.incr {
 		score += at.Score
@@ -199,7 +199,7 @@ func (o *addOptions) add(c *engine.Ctx, z *ZSet, member []byte, score float64) (
 		}
 	}
 	if o.lt && score >= at.Score || o.gt && score <= at.Score {
-		return refused, 0
+		return skipped, 0
 	}
 	if score == at.Score {
 		return unchanged, score

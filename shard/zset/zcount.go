@@ -37,6 +37,6 @@ func zcount(c *engine.Ctx) {
 	case r == 0:
 		c.Out.Int(0)
 	default:
-		c.Out.Int(int64(z.scores(&scores).N))
+		c.Out.Int(int64(z.scoreWindow(&scores).N))
 	}
 }

@@ -37,6 +37,6 @@ func zlexcount(c *engine.Ctx) {
 	case r == 0:
 		c.Out.Int(0)
 	default:
-		c.Out.Int(int64(z.strings(&members, false).N))
+		c.Out.Int(int64(z.lexWindow(&members, false).N))
 	}
 }

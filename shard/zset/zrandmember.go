@@ -17,7 +17,7 @@ var zrandmemberSpec = command.Spec{
 	Summary:    "Random members of a sorted set",
 	Complexity: "O(N), N the members returned",
 	Arity:      -2,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatSortedSet,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},
@@ -57,7 +57,7 @@ func zrandmemberCount(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	withScores := len(c.Args) == 4 && c.Is(3, "WITHSCORES")
+	withScores := len(c.Args) == 4 && c.ArgIs(3, "WITHSCORES")
 	if len(c.Args) > 3 && !withScores {
 		c.Out.Error(reply.ErrSyntax)
 		return
@@ -72,16 +72,16 @@ func zrandmemberCount(c *engine.Ctx) {
 	case r == 0 || count == 0:
 		c.Out.Array(0)
 	case !distinct:
-		writeDraws(c, &z, count, withScores)
+		writeWithRepeats(c, &z, count, withScores)
 	case count >= int64(z.Len()):
 		writeWindow(c, &z, Window{0, z.Len()}, true, withScores)
-	case sample.Few(int(count), z.Len()):
-		writeFew(c, &z, int(count), withScores)
+	case sample.PreferDraws(int(count), z.Len()):
+		writeDistinct(c, &z, int(count), withScores)
 	default:
-		announce(c, int(count), withScores)
+		writeHeader(c, int(count), withScores)
 		choice := sample.Choose(c.Rand, int(count), z.Len())
 		for cur := z.At(0); cur.Valid(); cur.Next() {
-			if choice.Take() {
+			if choice.Select() {
 				writeElement(c, &cur, withScores)
 			}
 		}
@@ -89,13 +89,13 @@ func zrandmemberCount(c *engine.Ctx) {
 }
 
 // writeDraws writes count elements that may repeat.
-func writeDraws(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
+func writeWithRepeats(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
 	draws, ok := sample.Start(c, count)
 	if !ok {
 		return
 	}
-	if c.Slice.Begins() {
-		announce(c, int(count), withScores)
+	if c.Slice.IsFirst() {
+		writeHeader(c, int(count), withScores)
 	}
 	for draws.Next() {
 		writeRandom(c, z, withScores)
@@ -103,8 +103,8 @@ func writeDraws(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
 }
 
 // writeFew writes count different elements of many.
-func writeFew(c *engine.Ctx, z *ZSet, count int, withScores bool) {
-	announce(c, count, withScores)
+func writeDistinct(c *engine.Ctx, z *ZSet, count int, withScores bool) {
+	writeHeader(c, count, withScores)
 	drawn := make(map[int]struct{}, count)
 	for len(drawn) < count {
 		rank := c.Rand.Intn(z.Len())

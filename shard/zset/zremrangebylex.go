@@ -31,5 +31,5 @@ func zremrangebylex(c *engine.Ctx) {
 		c.Out.Error(reply.ErrMinMaxLex)
 		return
 	}
-	removeWindow(c, "zremrangebylex", func(z ZSet) Window { return z.strings(&members, false) })
+	removeWindow(c, "zremrangebylex", func(z ZSet) Window { return z.lexWindow(&members, false) })
 }

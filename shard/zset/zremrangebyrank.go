@@ -33,21 +33,21 @@ func zremrangebyrank(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	removeWindow(c, "zremrangebyrank", func(z ZSet) Window { return z.ranks(start, stop, false) })
+	removeWindow(c, "zremrangebyrank", func(z ZSet) Window { return z.rankWindow(start, stop, false) })
 }
 
 // removedAsRead is how many elements are read in the time in which one is removed.
-const removedAsRead = 8
+const removalCost = 8
 
 // removeWindow removes the window that of finds.
-func removeWindow(c *engine.Ctx, event string, of func(ZSet) Window) {
+func removeWindow(c *engine.Ctx, event string, selectWindow func(ZSet) Window) {
 	z, r, ok := find(c)
 	if !ok {
 		return
 	}
 	var w Window
 	if r != 0 {
-		if w = of(z); c.Long(w.N * removedAsRead) {
+		if w = selectWindow(z); c.ExceedsBudget(w.N * removalCost) {
 			return
 		}
 	}

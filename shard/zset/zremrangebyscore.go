@@ -31,5 +31,5 @@ func zremrangebyscore(c *engine.Ctx) {
 		c.Out.Error(reply.ErrMinMaxFloat)
 		return
 	}
-	removeWindow(c, "zremrangebyscore", func(z ZSet) Window { return z.scores(&scores) })
+	removeWindow(c, "zremrangebyscore", func(z ZSet) Window { return z.scoreWindow(&scores) })
 }

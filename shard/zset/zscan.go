@@ -17,7 +17,7 @@ var zscanSpec = command.Spec{
 	Summary:    "Walks over a sorted set in small steps",
 	Complexity: "O(1) a call, O(N) for the whole walk, N the members",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.Varies,
+	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatSortedSet,
 	Keys:       command.Key1(command.RO | command.Access),
 	Tips:       []string{"nondeterministic_output"},

@@ -180,7 +180,7 @@ func TestMemory(t *testing.T) {
 	}
 	fill()
 	h.Do("~zstore z event")
-	for h.Engine.KS.Garbage() {
+	for h.Engine.KS.HasGarbage() {
 		h.Engine.KS.Collect(10)
 	}
 	if got := h.Engine.KS.Arena.Used(); got != empty {

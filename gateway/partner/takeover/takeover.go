@@ -130,7 +130,7 @@ func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLoo
 		}
 		before.With(func(l Log) {
 			for _, o := range l.Standby().Outcomes() {
-				if o.Of = cmp.Or(o.Of, uint64(f.IncarnationID)); o.Committed {
+				if o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(f.IncarnationID)); o.Committed {
 					committed = append(committed, o)
 				}
 			}
@@ -143,7 +143,7 @@ func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLoo
 func lacks(d *directory.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.With(func(l Log) {
-		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].Matches(l.Standby().Kept(n)) })
+		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].Matches(l.Standby().Retained(n)) })
 	})
 	return rest
 }
@@ -204,7 +204,7 @@ func inherit(into *standby.Standby, dead Replica, of directory.IncarnationID, ep
 // hasAll tells whether a copy has data of these shards. A holder may not have the directory yet that would tell which it must be.
 func hasAll(l Log, epochs map[int]uint64) bool {
 	for n := range epochs { // the order has no effect
-		if l.Standby().Kept(n) == (directory.StoredShard{Shard: n}) {
+		if l.Standby().Retained(n) == (directory.StoredShard{Shard: n}) {
 			return false
 		}
 	}

@@ -30,7 +30,7 @@ func draftOf(t *testing.T, table *command.Table, s Stored) (*Users, *Draft) {
 	if err != nil {
 		t.Fatalf("%q: %v", s.Text, err)
 	}
-	return users, users.Draft(Grammar{Table: table})
+	return users, users.Draft(RuleContext{Table: table})
 }
 
 // FuzzStored: whatever rules are accepted, all nodes read the same user from the catalog.
@@ -63,11 +63,11 @@ func TestRulesOfANewerVersion(t *testing.T) {
 		t.Error("the older node may change other users, and not this one")
 	}
 	users, _ := draftOf(t, newer, d.Store("secret"))
-	if u := users.Find("u"); u.MayRun(newer.Named([]byte("new")), nil) || !u.MayRun(newer.Named([]byte("get")), nil) {
+	if u := users.Find("u"); u.MayRun(newer.ByFullName([]byte("new")), nil) || !u.MayRun(newer.ByFullName([]byte("get")), nil) {
 		t.Error(u.Line())
 	}
 	users, err := Read(older, Stored{Text: "1 secret\n0\tdefault on nopass\t+@all only-on-sundays", Superseded: true})
-	if err == nil || users.Open() {
+	if err == nil || users.NoAuthRequired() {
 		t.Errorf("a rule that is not understood: %v, %s", err, users.File())
 	}
 }
@@ -81,7 +81,7 @@ func TestAUserThatIsMadeAgain(t *testing.T) {
 	_, _ = d.Delete([]string{"u"})
 	_ = d.Set("u", nil)
 	after, _ := draftOf(t, table, d.Store("secret"))
-	if after.Now(before.Find("u")) != Nobody || after.Now(before.Default) != after.Default {
+	if after.Current(before.Find("u")) != Nobody || after.Current(before.Default) != after.Default {
 		t.Error(after.Text)
 	}
 }

@@ -34,11 +34,11 @@ type Denial struct {
 
 // Check tells whether the user may run a command. args are all of its words, as many as its arity admits. room is memory
 // for the positions of keys, which Check grows and the caller may keep for the next call.
-func (u *User) Check(info *command.Info, args [][]byte, room *[]command.KeyPos) Denial {
-	*room = keysOf(info, args, (*room)[:0])
+func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPos) Denial {
+	*scratch = keysOf(info, args, (*scratch)[:0])
 	worst, at := DeniedCommand, 0
 	for _, s := range u.Selectors {
-		reason, pos := s.check(info, args, *room)
+		reason, pos := s.check(info, args, *scratch)
 		if reason == Allowed {
 			return Denial{}
 		}
@@ -71,12 +71,12 @@ func (u *User) MayReadAll() bool { return slices.ContainsFunc(u.Selectors, (*Sel
 
 // MayRead tells whether a selector allows to read a key.
 func (u *User) MayRead(key []byte) bool {
-	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUse(key, read) })
+	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseKey(key, read) })
 }
 
 // MayListen tells whether a selector allows a channel, or a pattern of channels.
-func (u *User) MayListen(name []byte, pattern bool) bool {
-	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayListen(name, pattern) })
+func (u *User) MayUseChannel(name []byte, pattern bool) bool {
+	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })
 }
 
 // check returns what the selector denies, and the position of that key or channel.
@@ -85,7 +85,7 @@ func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPo
 		return DeniedCommand, 0
 	}
 	for _, k := range keys {
-		if !s.mayUse(args[k.Pos], needed(k.Access)) {
+		if !s.mayUseKey(args[k.Pos], requiredPermission(k.Access)) {
 			return DeniedKey, k.Pos
 		}
 	}
@@ -100,7 +100,7 @@ func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPo
 		return Allowed, 0
 	}
 	for pos := 1; pos < len(args); pos++ {
-		if !s.mayListen(args[pos], info.FullName == "psubscribe") {
+		if !s.mayUseChannel(args[pos], info.FullName == "psubscribe") {
 			return DeniedChannel, pos
 		}
 	}
@@ -111,7 +111,7 @@ func (s *Selector) mayRun(info *command.Info, args [][]byte) bool {
 	return s.commands.has(info) || info.Flags&command.NoAuth != 0 || len(args) > 1 && s.firstArgs != nil && s.hasFirstArg(info, string(args[1]))
 }
 
-func needed(a command.KeyAccess) (p permission) {
+func requiredPermission(a command.KeyAccess) (p permission) {
 	if a&command.Access != 0 {
 		p |= read
 	}
@@ -121,18 +121,18 @@ func needed(a command.KeyAccess) (p permission) {
 	return p
 }
 
-func (s *Selector) mayUse(key []byte, need permission) bool {
+func (s *Selector) mayUseKey(key []byte, need permission) bool {
 	return s.allKeys || slices.ContainsFunc(s.keys, func(p keyPattern) bool {
-		return p.may&need == need && glob.Match([]byte(p.glob), key, false)
+		return p.perm&need == need && glob.Match([]byte(p.glob), key, false)
 	})
 }
 
 func (s *Selector) mayReadAll() bool {
-	return s.allKeys || slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.may&read != 0 })
+	return s.allKeys || slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
 }
 
 // mayListen allows a pattern only if the selector has the very same one.
-func (s *Selector) mayListen(name []byte, pattern bool) bool {
+func (s *Selector) mayUseChannel(name []byte, pattern bool) bool {
 	return s.allChannels || slices.ContainsFunc(s.channels, func(c string) bool {
 		return pattern && c == string(name) || !pattern && glob.Match([]byte(c), name, false)
 	})

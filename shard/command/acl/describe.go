@@ -8,7 +8,7 @@ import (
 )
 
 // Commands returns rules that give the selector's commands, separated by spaces.
-func (s *Selector) Commands() string { return s.described }
+func (s *Selector) Commands() string { return s.commandRules }
 
 // Keys returns the rules for the selector's keys, separated by spaces.
 func (s *Selector) Keys() string { return s.keyRules("~") }
@@ -20,7 +20,7 @@ func (s *Selector) keyRules(star string) string {
 	}
 	rules := make([]string, len(s.keys))
 	for i, p := range s.keys {
-		prefix := [...]string{read: "%R~", write: "%W~", read | write: "~"}[p.may]
+		prefix := [...]string{read: "%R~", write: "%W~", read | write: "~"}[p.perm]
 		if p == (keyPattern{"*", read | write}) {
 			prefix = star
 		}
@@ -42,7 +42,7 @@ func (s *Selector) Channels() string {
 
 // rules returns rules that make an empty selector equal to this one.
 func (s *Selector) rules() string {
-	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.described} // no pattern could follow "~*"
+	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.commandRules} // no pattern could follow "~*"
 	if s.allChannels {
 		parts[1] = ""
 	}
@@ -59,7 +59,7 @@ func sign(allowed bool) string {
 // describe finds few rules that give the selector's commands. Tools compare this text, so it is the one of Redis 7.0: all or
 // no commands, then the categories that come closest, then single commands.
 func (s *Selector) describe(table *command.Table) {
-	base := s.commands.hasLater()
+	base := s.commands.hasFutureCommands()
 	rules := []string{sign(base) + "@all"}
 	var given commandSet // by the rules so far
 	if base {
@@ -70,7 +70,7 @@ func (s *Selector) describe(table *command.Table) {
 		categories[i] = InCategory(table, 1<<i)
 	}
 	rest := s.commands
-	for best := closest(categories, &rest, base); best >= 0; best = closest(categories, &rest, base) {
+	for best := closestCategory(categories, &rest, base); best >= 0; best = closestCategory(categories, &rest, base) {
 		rules = append(rules, sign(!base)+"@"+command.CategoryNames()[best])
 		for _, info := range categories[best] {
 			given.set(info, !base)
@@ -89,12 +89,12 @@ func (s *Selector) describe(table *command.Table) {
 			}
 		}
 	}
-	s.described = strings.Join(rules, " ")
+	s.commandRules = strings.Join(rules, " ")
 }
 
 // closest looks at the categories in which most commands differ from base. It returns the one with the fewest that do
 // not, and of these the largest; -1 if there is none.
-func closest(categories [][]*command.Info, set *commandSet, base bool) int {
+func closestCategory(categories [][]*command.Info, set *commandSet, base bool) int {
 	best, fewest := -1, 0
 	for i, list := range categories {
 		exceptions := 0

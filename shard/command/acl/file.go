@@ -26,26 +26,26 @@ func file(byName map[string]*User) string {
 func (d *Draft) Load(name, text string) error {
 	clear(d.byName)
 	d.skipped = nil
-	var wrong []string
+	var problems []string
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.Trim(line, spaces); line == "" || line[0] == '#' {
 			continue
 		}
-		if why := d.loadLine(name, i+1, strings.Split(line, " ")); why != "" {
-			wrong = append(wrong, why)
+		if problem := d.loadLine(name, i+1, strings.Split(line, " ")); problem != "" {
+			problems = append(problems, problem)
 		}
 	}
-	if len(wrong) > 0 {
-		return errors.New(strings.Join(wrong, " "))
+	if len(problems) > 0 {
+		return errors.New(strings.Join(problems, " "))
 	}
 	if d.byName[DefaultName] == nil {
-		d.byName[DefaultName] = withPassword(unrestricted(DefaultName), d.from.RequirePass)
+		d.byName[DefaultName] = withPassword(unrestricted(DefaultName), d.base.RequirePass)
 	}
 	return nil
 }
 
 // loadLine adds the user of one line, or returns what is wrong with it.
-func (d *Draft) loadLine(file string, number int, args []string) (why string) {
+func (d *Draft) loadLine(file string, number int, args []string) (problem string) {
 	at := fmt.Sprintf("%s:%d", file, number)
 	if args[0] != "user" || len(args) < 2 {
 		return at + " should start with user keyword followed by the username."
@@ -62,7 +62,7 @@ func (d *Draft) loadLine(file string, number int, args []string) (why string) {
 	case unmatched != "":
 		return at + ": Unmatched parenthesis in selector definition."
 	}
-	switch rule, err := d.put(d.grammar.newUser(name, d.from.Epoch+1), d.dropForeign(name, rules)); {
+	switch rule, err := d.applyRules(d.rules.newUser(name, d.base.Epoch+1), d.dropUnsupported(name, rules)); {
 	case errors.Is(err, errUnknown):
 		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", at, rule, err)
 	case err != nil: // the rule may be a password

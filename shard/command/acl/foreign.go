@@ -10,7 +10,7 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 
 // foreignCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
 // The names were taken from COMMAND LIST and ACL CAT on those servers.
-var foreignCommands = strings.Fields(`
+var unsupportedCommands = strings.Fields(`
 	@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
 	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring
 	arscan arseek arset
@@ -29,24 +29,24 @@ var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk"
 // isForeign reports whether a rule allows or denies something that only newer servers have. Such a rule can be skipped
 // safely, because the command cannot be run here anyway. Other unknown names remain errors, because a misspelled
 // "-flushall" must not leave the command allowed.
-func isForeign(rule string) bool {
+func isUnsupported(rule string) bool {
 	if rule == "" || rule[0] != '+' && rule[0] != '-' {
 		return false
 	}
 	name := strings.ToLower(rule[1:])
 	module, _, dotted := strings.Cut(name, ".")
-	return slices.Contains(foreignCommands, name) || dotted && slices.Contains(modulePrefixes, module)
+	return slices.Contains(unsupportedCommands, name) || dotted && slices.Contains(modulePrefixes, module)
 }
 
 // dropForeign returns a user's rules without the foreign ones, including those inside selectors, and records these in
 // d.skipped.
-func (d *Draft) dropForeign(user string, rules []string) (kept []string) {
+func (d *Draft) dropUnsupported(user string, rules []string) (kept []string) {
 	for _, rule := range rules {
 		switch {
-		case isForeign(rule):
+		case isUnsupported(rule):
 			d.skipped = append(d.skipped, user+" "+rule)
 		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
-			inner := d.dropForeign(user, strings.Split(rule[1:len(rule)-1], " "))
+			inner := d.dropUnsupported(user, strings.Split(rule[1:len(rule)-1], " "))
 			kept = append(kept, "("+strings.Join(inner, " ")+")")
 		default:
 			kept = append(kept, rule)

@@ -29,13 +29,13 @@ const (
 // Selector is a set of commands, with the keys and channels that they may use. A user may run a command if one selector
 // allows all of it.
 type Selector struct {
-	commands    commandSet
-	firstArgs   map[int][]string // by command.Info.ID: the command is allowed with one of these as its first argument
-	keys        []keyPattern
-	channels    []string
-	allKeys     bool
-	allChannels bool
-	described   string // what Commands returns
+	commands     commandSet
+	firstArgs    map[int][]string // by command.Info.ID: the command is allowed with one of these as its first argument
+	keys         []keyPattern
+	channels     []string
+	allKeys      bool
+	allChannels  bool
+	commandRules string // what Commands returns
 }
 
 // permission is what may be done with a key.
@@ -48,7 +48,7 @@ const (
 
 type keyPattern struct {
 	glob string
-	may  permission
+	perm permission
 }
 
 // commandSet has a bit for each command.Info.ID. The last word stands for the commands of later versions.
@@ -64,7 +64,7 @@ var allCommands = func() (all commandSet) {
 func (c *commandSet) has(info *command.Info) bool { return c[info.ID/64]&(1<<(info.ID%64)) != 0 }
 
 // hasLater tells whether the set began with all commands.
-func (c *commandSet) hasLater() bool { return c[len(c)-1] != 0 }
+func (c *commandSet) hasFutureCommands() bool { return c[len(c)-1] != 0 }
 
 // set adds or removes a command with its subcommands.
 func (c *commandSet) set(info *command.Info, allowed bool) {
@@ -142,18 +142,18 @@ func tooComplex(pattern string) bool { return glob.TooComplex([]byte(pattern)) }
 
 func (s *Selector) addKeys(rule string) error {
 	letters, glob, _ := strings.Cut(rule, "~")
-	may := permissions[strings.ToUpper(letters)]
+	perm := permissions[strings.ToUpper(letters)]
 	switch at := slices.IndexFunc(s.keys, func(p keyPattern) bool { return p.glob == glob }); {
 	case s.allKeys:
 		return errAfterAllKeys
-	case may == 0 || strings.ContainsAny(glob, spaces):
+	case perm == 0 || strings.ContainsAny(glob, spaces):
 		return errSyntax
 	case tooComplex(glob):
 		return errComplexPattern
 	case at >= 0:
-		s.keys[at].may |= may
+		s.keys[at].perm |= perm
 	default:
-		s.keys = append(s.keys, keyPattern{glob, may})
+		s.keys = append(s.keys, keyPattern{glob, perm})
 	}
 	return nil
 }
@@ -177,10 +177,10 @@ func (s *Selector) setCommands(table *command.Table, name string, allowed bool) 
 	var list []*command.Info
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		list = InCategory(table, command.ParseCategory([]byte(category)))
-	} else if info := table.Named([]byte(name)); info != nil {
+	} else if info := table.ByFullName([]byte(name)); info != nil {
 		list = append(list, info)
 	} else if bar := strings.LastIndexByte(name, '|'); allowed && bar >= 0 {
-		return s.addFirstArg(table.Named([]byte(name[:bar])), name[bar+1:])
+		return s.addFirstArg(table.ByFullName([]byte(name[:bar])), name[bar+1:])
 	}
 	if len(list) == 0 {
 		return errUnknown

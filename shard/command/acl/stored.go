@@ -31,14 +31,14 @@ func (s Stored) SameUsers(other Stored) bool {
 
 // Store returns the users of the draft. random becomes their secret if they have none yet; it must have no spaces.
 func (d *Draft) Store(random string) Stored {
-	b := fmt.Appendf(nil, "%d %s", d.from.Epoch+1, cmp.Or(d.from.secret, random))
+	b := fmt.Appendf(nil, "%d %s", d.base.Epoch+1, cmp.Or(d.base.secret, random))
 	for _, u := range sorted(d.byName) {
-		b = fmt.Appendf(b, "\n%d\t%s", u.Created, u.Login())
+		b = fmt.Appendf(b, "\n%d\t%s", u.Created, u.LoginRules())
 		for _, s := range u.Selectors {
 			b = append(append(b, '\t'), s.rules()...)
 		}
 	}
-	return Stored{Text: string(b), RequirePass: d.from.RequirePass, Superseded: true}
+	return Stored{Text: string(b), RequirePass: d.base.RequirePass, Superseded: true}
 }
 
 // Read returns the users that are stored. If it cannot read one, that user is disabled and may do nothing, and the
@@ -66,7 +66,7 @@ func Read(table *command.Table, s Stored) (*Users, error) {
 }
 
 func disabled(name string) *User {
-	return &User{Name: name, Restricted: true, Selectors: []*Selector{{described: "-@all"}}}
+	return &User{Name: name, Restricted: true, Selectors: []*Selector{{commandRules: "-@all"}}}
 }
 
 // withPassword gives a new user the password of requirepass, and returns it.
@@ -83,7 +83,7 @@ func readUser(table *command.Table, line string) (*User, error) {
 	if len(fields) < 3 {
 		return &User{}, errSyntax
 	}
-	g, login := Grammar{Table: table}, strings.Split(fields[1], " ")
+	g, login := RuleContext{Table: table}, strings.Split(fields[1], " ")
 	created, failed := strconv.ParseUint(fields[0], 10, 64)
 	u := g.newUser(login[0], created)
 	for _, rule := range login[1:] {
@@ -95,7 +95,7 @@ func readUser(table *command.Table, line string) (*User, error) {
 		var commands []string
 		for rule := range strings.SplitSeq(rules, " ") {
 			if err := s.apply(table, rule); errors.Is(err, errUnknown) {
-				u.newer = true
+				u.hasUnknownCommands = true
 			} else if err != nil {
 				return u, err
 			}
@@ -103,7 +103,7 @@ func readUser(table *command.Table, line string) (*User, error) {
 				commands = append(commands, rule)
 			}
 		}
-		s.described = strings.Join(commands, " ")
+		s.commandRules = strings.Join(commands, " ")
 		u.Selectors = append(u.Selectors, s)
 	}
 	u.Restricted = !slices.ContainsFunc(u.Selectors, func(s *Selector) bool {

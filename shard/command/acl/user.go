@@ -25,9 +25,9 @@ type User struct {
 	// Passwords are SHA-256 hashes in hexadecimal.
 	Passwords []string
 
-	on, noPass bool
-	sanitize   string // the last rule about payloads. It is only shown, as payloads are always checked
-	newer      bool   // its rules name commands that this version does not have
+	on, noPass         bool
+	sanitize           string // the last rule about payloads. It is only shown, as payloads are always checked
+	hasUnknownCommands bool   // its rules name commands that this version does not have
 }
 
 var (
@@ -38,19 +38,19 @@ var (
 )
 
 func unrestricted(name string) *User {
-	all := &Selector{commands: allCommands, allKeys: true, allChannels: true, described: "+@all"}
+	all := &Selector{commands: allCommands, allKeys: true, allChannels: true, commandRules: "+@all"}
 	return &User{Name: name, on: true, noPass: true, Selectors: []*Selector{all}}
 }
 
 // Grammar is what the meaning of rules depends on.
-type Grammar struct {
+type RuleContext struct {
 	Table       *command.Table
 	AllChannels bool // new users and selectors have all channels: acl-pubsub-default
 }
 
-func (g Grammar) newSelector() *Selector { return &Selector{allChannels: g.AllChannels} }
+func (g RuleContext) newSelector() *Selector { return &Selector{allChannels: g.AllChannels} }
 
-func (g Grammar) newUser(name string, epoch uint64) *User {
+func (g RuleContext) newUser(name string, epoch uint64) *User {
 	if name == DefaultName {
 		epoch = 0
 	}
@@ -66,7 +66,7 @@ func (u *User) clone() *User {
 }
 
 // apply carries out one rule. A selector in parentheses is one rule, see joinSelectors.
-func (u *User) apply(g Grammar, rule string) error {
+func (u *User) apply(g RuleContext, rule string) error {
 	switch word := strings.ToLower(rule); {
 	case word == "":
 	case word == "on" || word == "off":
@@ -92,7 +92,7 @@ func (u *User) apply(g Grammar, rule string) error {
 	return nil
 }
 
-func (u *User) addSelector(g Grammar, rules string) error {
+func (u *User) addSelector(g RuleContext, rules string) error {
 	s := g.newSelector()
 	for rule := range strings.FieldsFuncSeq(rules, func(r rune) bool { return strings.ContainsRune(spaces, r) }) {
 		if err := s.apply(g.Table, rule); err != nil {
@@ -165,7 +165,7 @@ func (u *User) Flags() []string {
 }
 
 // Login returns the name and the rules that decide who may log in as the user, separated by spaces.
-func (u *User) Login() string {
+func (u *User) LoginRules() string {
 	args := append([]string{u.Name}, u.Flags()...)
 	for _, p := range u.Passwords {
 		args = append(args, "#"+p)
@@ -175,7 +175,7 @@ func (u *User) Login() string {
 
 // Line returns the user as ACL LIST and an aclfile have it.
 func (u *User) Line() string {
-	parts := []string{"user", u.Login(), u.Selectors[0].rules()}
+	parts := []string{"user", u.LoginRules(), u.Selectors[0].rules()}
 	for _, s := range u.Selectors[1:] {
 		parts = append(parts, "("+s.rules()+")")
 	}

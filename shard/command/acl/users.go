@@ -26,14 +26,14 @@ type Users struct {
 func (us *Users) Find(name string) *User { return us.byName[name] }
 
 // Now returns what has become of a user of earlier Users: Nobody if it was deleted.
-func (us *Users) Now(u *User) *User {
-	switch now := us.byName[u.Name]; {
+func (us *Users) Current(u *User) *User {
+	switch current := us.byName[u.Name]; {
 	case u == Node || u == Nobody:
 		return u
-	case now == nil || now.Created != u.Created:
+	case current == nil || current.Created != u.Created:
 		return Nobody
 	default:
-		return now
+		return current
 	}
 }
 
@@ -45,7 +45,7 @@ func sorted(byName map[string]*User) []*User {
 }
 
 // Open tells whether clients need not log in.
-func (us *Users) Open() bool { return us.Default.on && us.Default.noPass }
+func (us *Users) NoAuthRequired() bool { return us.Default.on && us.Default.noPass }
 
 // Authenticate returns the user if it is enabled and has this password, else nil.
 func (us *Users) Authenticate(name, password string) *User {
@@ -60,21 +60,21 @@ func (us *Users) Authenticate(name, password string) *User {
 // the same on all nodes and unknown to clients, because otherwise a forged token would test a guessed password.
 func (us *Users) SigningKey(clusterKey []byte, u *User) []byte {
 	mac := hmac.New(sha256.New, clusterKey)
-	fmt.Fprintf(mac, "%q %q %d %q", us.secret, u.Name, u.Created, u.Login())
+	fmt.Fprintf(mac, "%q %q %d %q", us.secret, u.Name, u.Created, u.LoginRules())
 	return mac.Sum(nil)
 }
 
 // Draft is the next epoch of Users while it is made. After an error it must not be stored.
 type Draft struct {
-	grammar Grammar
-	from    *Users
+	rules   RuleContext
+	base    *Users
 	byName  map[string]*User
 	skipped []string // see Skipped
 }
 
 // Draft begins a change.
-func (us *Users) Draft(g Grammar) *Draft {
-	return &Draft{grammar: g, from: us, byName: maps.Clone(us.byName)}
+func (us *Users) Draft(g RuleContext) *Draft {
+	return &Draft{rules: g, base: us, byName: maps.Clone(us.byName)}
 }
 
 const (
@@ -93,7 +93,7 @@ var errLongName = ruleError(fmt.Sprintf("Usernames can't be longer than %d bytes
 // Set is ACL SETUSER. Its error is Redis's, without the code.
 func (d *Draft) Set(name string, args []string) error {
 	rules, unmatched := joinSelectors(args)
-	u := cmp.Or(d.byName[name], d.grammar.newUser(name, d.from.Epoch+1)).clone()
+	u := cmp.Or(d.byName[name], d.rules.newUser(name, d.base.Epoch+1)).clone()
 	switch {
 	case strings.ContainsAny(name, spaces):
 		return errName
@@ -103,10 +103,10 @@ func (d *Draft) Set(name string, args []string) error {
 		return ruleError("Unmatched parenthesis in acl selector starting at '" + unmatched + "'.")
 	case tooExpensive(rules):
 		return errTooMany
-	case u.newer: // they would be lost
+	case u.hasUnknownCommands: // they would be lost
 		return errors.New("this user has rules for commands that this node's version does not know: ask a node of the newer version")
 	}
-	if rule, err := d.put(u, rules); err != nil {
+	if rule, err := d.applyRules(u, rules); err != nil {
 		return ruleError("Error in ACL SETUSER modifier '" + rule + "': " + err.Error())
 	}
 	return nil
@@ -134,17 +134,17 @@ func tooExpensive(rules []string) bool {
 }
 
 // put applies rules to a user and adds it. With an error it returns the rule that is wrong.
-func (d *Draft) put(u *User, rules []string) (wrong string, err error) {
+func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) {
 	d.byName[u.Name] = u
 	for i, rule := range rules {
-		if err := u.apply(d.grammar, rule); err != nil {
+		if err := u.apply(d.rules, rule); err != nil {
 			return rule, err
 		}
 		if i == maxRules || len(u.Selectors) > maxSelectors {
 			return rule, errTooMany
 		}
 	}
-	u.Selectors[0].describe(d.grammar.Table)
+	u.Selectors[0].describe(d.rules.Table)
 	return "", nil
 }
 

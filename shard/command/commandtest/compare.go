@@ -16,8 +16,8 @@ import (
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()
 	info, docs := recordings(t)
-	ownInfo := InfoRecording(ask(t, table.WriteInfo))
-	ownDocs := DocsRecording(ask(t, table.WriteDocs))
+	ownInfo := InfoRecording(replyForAll(t, table.WriteInfo))
+	ownDocs := DocsRecording(replyForAll(t, table.WriteDocs))
 	known := map[string]bool{}
 	for _, cmd := range table.All() {
 		if cmd.Flags&command.Internal != 0 {
@@ -86,7 +86,7 @@ func withoutMissing(v Value, table Recording) Value {
 }
 
 // ask gives the RESP3 answer of a writer that is asked about all commands.
-func ask(t testing.TB, write func(*reply.Writer, [][]byte)) Value {
+func replyForAll(t testing.TB, write func(*reply.Writer, [][]byte)) Value {
 	t.Helper()
 	w := &reply.Writer{Proto: reply.RESP3}
 	write(w, nil)

@@ -18,7 +18,7 @@ var recordedDocs string
 const mask = "…"
 
 // sentences are the keys of maps whose values are sentences.
-var sentences = []string{"summary", "complexity", "notes", "replaced_by"}
+var proseKeys = []string{"summary", "complexity", "notes", "replaced_by"}
 
 // Recording is a value a command, by its full name. What a container holds of
 // its subcommands is their names only; they have values of their own.
@@ -28,9 +28,9 @@ type Recording map[string]Value
 const infoSubs = 9
 
 // InfoRecording takes apart the RESP3 answer of COMMAND INFO.
-func InfoRecording(answer Value) Recording {
+func InfoRecording(resp Value) Recording {
 	r := Recording{}
-	for _, info := range answer.Elems {
+	for _, info := range resp.Elems {
 		r.addInfo(info)
 	}
 	return r
@@ -49,9 +49,9 @@ func (r Recording) addInfo(info Value) {
 }
 
 // DocsRecording takes apart the RESP3 answer of COMMAND DOCS.
-func DocsRecording(answer Value) Recording {
+func DocsRecording(resp Value) Recording {
 	r := Recording{}
-	r.addDocs(answer)
+	r.addDocs(resp)
 	return r
 }
 
@@ -91,7 +91,7 @@ func masked(v Value) Value {
 			continue
 		}
 		switch key := v.Elems[i-1].Text; {
-		case slices.Contains(sentences, key) && v.Elems[i].Kind == '$':
+		case slices.Contains(proseKeys, key) && v.Elems[i].Kind == '$':
 			v.Elems[i].Text = mask
 		case key == "history":
 			for _, change := range v.Elems[i].Elems {

@@ -51,7 +51,7 @@ const (
 )
 
 func specOf(info, docs Value) *command.Spec {
-	row := &command.Spec{
+	spec := &command.Spec{
 		Name:       info.Elems[infoName].Text,
 		Arity:      info.Elems[infoArity].int(),
 		Group:      command.Group(docs.text("group")),
@@ -63,45 +63,45 @@ func specOf(info, docs Value) *command.Spec {
 		Route:      command.RouteLocal,
 	}
 	for _, flag := range info.Elems[infoFlags].Elems {
-		row.Flags |= named(flag.Text, command.Flag.AppendNames)
+		spec.Flags |= flagByName(flag.Text, command.Flag.AppendNames)
 	}
 	for _, cat := range info.Elems[infoCategories].Elems {
-		row.ACL |= command.ParseCategory([]byte(cat.Text[1:]))
+		spec.ACL |= command.ParseCategory([]byte(cat.Text[1:]))
 	}
 	for _, tip := range info.Elems[infoTips].Elems {
-		row.Tips = append(row.Tips, tip.Text)
+		spec.Tips = append(spec.Tips, tip.Text)
 	}
-	for _, spec := range info.Elems[infoKeys].Elems {
-		row.Keys = append(row.Keys, keySpecOf(spec))
+	for _, keySpec := range info.Elems[infoKeys].Elems {
+		spec.Keys = append(spec.Keys, keySpecOf(keySpec))
 	}
 	history, _ := docs.Get("history")
 	for _, change := range history.Elems {
-		row.History = append(row.History, command.Change{Since: change.Elems[0].Text, What: change.Elems[1].Text})
+		spec.History = append(spec.History, command.Change{Since: change.Elems[0].Text, What: change.Elems[1].Text})
 	}
 	flags, _ := docs.Get("doc_flags")
-	row.SysCmd = slices.ContainsFunc(flags.Elems, func(v Value) bool { return v.Text == "syscmd" })
+	spec.SysCmd = slices.ContainsFunc(flags.Elems, func(v Value) bool { return v.Text == "syscmd" })
 	args, _ := docs.Get("arguments")
-	row.Args = argsOf(args)
-	return row
+	spec.Args = argsOf(args)
+	return spec
 }
 
 func keySpecOf(v Value) command.KeySpec {
-	spec := command.KeySpec{Notes: v.text("notes")}
+	keySpec := command.KeySpec{Notes: v.text("notes")}
 	flags, _ := v.Get("flags")
 	for _, flag := range flags.Elems {
-		spec.Access |= named(flag.Text, command.KeyAccess.AppendNames)
+		keySpec.Access |= flagByName(flag.Text, command.KeyAccess.AppendNames)
 	}
 	begin, _ := v.Get("begin_search")
 	begin, _ = begin.Get("spec")
-	spec.Begin = command.Begin{
+	keySpec.Begin = command.Begin{
 		Index: begin.field("index"), Keyword: begin.text("keyword"), StartFrom: begin.field("startfrom"),
 	}
 	find, _ := v.Get("find_keys")
-	spec.Find.ByCount = find.text("type") == "keynum"
+	keySpec.Find.ByCount = find.text("type") == "keynum"
 	find, _ = find.Get("spec")
-	spec.Find.Last, spec.Find.Step, spec.Find.Limit = find.field("lastkey"), find.field("keystep"), find.field("limit")
-	spec.Find.KeyNum, spec.Find.First = find.field("keynumidx"), find.field("firstkey")
-	return spec
+	keySpec.Find.Last, keySpec.Find.Step, keySpec.Find.Limit = find.field("lastkey"), find.field("keystep"), find.field("limit")
+	keySpec.Find.KeyNum, keySpec.Find.First = find.field("keynumidx"), find.field("firstkey")
+	return keySpec
 }
 
 func argsOf(v Value) (args []command.Arg) {
@@ -128,7 +128,7 @@ func argsOf(v Value) (args []command.Arg) {
 }
 
 // named is the flag that names gives this name; 0 for none.
-func named[F ~uint16 | ~uint32](name string, names func(F, []string) []string) F {
+func flagByName[F ~uint16 | ~uint32](name string, names func(F, []string) []string) F {
 	for flag := F(1); flag != 0; flag <<= 1 {
 		if slices.Contains(names(flag, nil), name) {
 			return flag

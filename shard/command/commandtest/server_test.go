@@ -73,9 +73,9 @@ func (s *server) raw(words ...string) []byte {
 	if _, err := io.WriteString(s.conn, request); err != nil {
 		s.t.Fatal(err)
 	}
-	var answer bytes.Buffer
-	s.read(&answer)
-	return answer.Bytes()
+	var resp bytes.Buffer
+	s.read(&resp)
+	return resp.Bytes()
 }
 
 func (s *server) read(into *bytes.Buffer) {

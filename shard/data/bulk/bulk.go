@@ -1,11 +1,11 @@
 package bulk
 
 // piece is how many bytes are copied at once.
-const piece = 1 << 20
+const chunkSize = 1 << 20
 
 // Append is append.
 func Append(dst, src []byte) []byte {
-	if len(dst)+len(src) > piece {
+	if len(dst)+len(src) > chunkSize {
 		return appendLarge(dst, src)
 	}
 	return append(dst, src...)
@@ -15,7 +15,7 @@ func Append(dst, src []byte) []byte {
 func appendLarge(dst, src []byte) []byte {
 	n := len(dst) + len(src)
 	if n > cap(dst) {
-		larger := make([]byte, len(dst), max(n+piece, len(dst)+len(dst)/2))
+		larger := make([]byte, len(dst), max(n+chunkSize, len(dst)+len(dst)/2))
 		Copy(larger, dst)
 		dst = larger
 	}
@@ -25,9 +25,9 @@ func appendLarge(dst, src []byte) []byte {
 
 // Copy is copy for bytes that do not overlap.
 func Copy(dst, src []byte) {
-	for min(len(dst), len(src)) > piece {
-		copyPiece(dst, src)
-		dst, src = dst[piece:], src[piece:]
+	for min(len(dst), len(src)) > chunkSize {
+		copyChunk(dst, src)
+		dst, src = dst[chunkSize:], src[chunkSize:]
 	}
 	copy(dst, src)
 }
@@ -35,4 +35,4 @@ func Copy(dst, src []byte) {
 // copyPiece is a function of its own, as the runtime can stop a goroutine where one begins.
 //
 //go:noinline
-func copyPiece(dst, src []byte) { copy(dst[:piece], src) }
+func copyChunk(dst, src []byte) { copy(dst[:chunkSize], src) }

@@ -7,10 +7,10 @@ import (
 )
 
 func TestAppendIsAppend(t *testing.T) {
-	all := make([]byte, 7*piece)
+	all := make([]byte, 7*chunkSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(all) // never fails
-	for _, first := range []int{0, 1, piece - 1, piece, 3*piece + 1} {
-		for _, second := range []int{0, 1, piece, piece + 1, 3 * piece} {
+	for _, first := range []int{0, 1, chunkSize - 1, chunkSize, 3*chunkSize + 1} {
+		for _, second := range []int{0, 1, chunkSize, chunkSize + 1, 3 * chunkSize} {
 			want := all[:first+second]
 			got := Append(bytes.Clone(all[:first]), want[first:])
 			if !bytes.Equal(got, want) || !bytes.Equal(Append(got[:first], want[first:]), want) {

@@ -15,43 +15,43 @@ func ExactDistance(a, b Point) float64 {
 }
 
 // double2 is a number as the sum of two: hi is the nearest float64, lo the rest.
-type double2 struct{ hi, lo float64 }
+type doubleDouble struct{ hi, lo float64 }
 
-func (a double2) plus(b double2) double2 {
+func (a doubleDouble) add(b doubleDouble) doubleDouble {
 	s := a.hi + b.hi
 	part := s - a.hi
 	rest := (a.hi - (s - part)) + (b.hi - part) + a.lo + b.lo
-	return normal(s, rest)
+	return normalize(s, rest)
 }
 
-func (a double2) times(b double2) double2 {
+func (a doubleDouble) mul(b doubleDouble) doubleDouble {
 	p := a.hi * b.hi
-	return normal(p, math.FMA(a.hi, b.hi, -p)+(a.hi*b.lo+a.lo*b.hi))
+	return normalize(p, math.FMA(a.hi, b.hi, -p)+(a.hi*b.lo+a.lo*b.hi))
 }
 
-func (a double2) over(n float64) double2 {
+func (a doubleDouble) div(n float64) doubleDouble {
 	q := a.hi / n
-	return normal(q, (math.FMA(-q, n, a.hi)+a.lo)/n)
+	return normalize(q, (math.FMA(-q, n, a.hi)+a.lo)/n)
 }
 
 // normal adds lo to the greater hi.
-func normal(hi, lo float64) double2 {
+func normalize(hi, lo float64) doubleDouble {
 	s := hi + lo
-	return double2{s, lo - (s - hi)}
+	return doubleDouble{s, lo - (s - hi)}
 }
 
 // sin and cos take at most half a turn.
-func sin(x float64) double2 { return series(double2{x, 0}, x, 1) }
-func cos(x float64) double2 { return series(double2{1, 0}, x, 0) }
+func sin(x float64) doubleDouble { return series(doubleDouble{x, 0}, x, 1) }
+func cos(x float64) doubleDouble { return series(doubleDouble{1, 0}, x, 0) }
 
 // series adds up the Taylor series of which term is the first, with the power n of x.
-func series(term double2, x, n float64) double2 {
+func series(term doubleDouble, x, n float64) doubleDouble {
 	const negligible = 1e-33
-	square := double2{x, 0}.times(double2{x, 0})
+	square := doubleDouble{x, 0}.mul(doubleDouble{x, 0})
 	sum := term
 	for math.Abs(term.hi) > negligible {
-		term = term.times(square).over(-(n + 1) * (n + 2))
-		sum = sum.plus(term)
+		term = term.mul(square).div(-(n + 1) * (n + 2))
+		sum = sum.add(term)
 		n += 2
 	}
 	return sum
@@ -63,6 +63,6 @@ func asin(x float64) float64 {
 	if x >= 1 {
 		return y
 	}
-	off := double2{x, 0}.plus(double2{-1, 0}.times(sin(y)))
+	off := doubleDouble{x, 0}.add(doubleDouble{-1, 0}.mul(sin(y)))
 	return y + off.hi/math.Cos(y)
 }

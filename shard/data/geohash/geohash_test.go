@@ -52,7 +52,7 @@ func TestRangesCover(t *testing.T) {
 			return true
 		})
 		ruler := s.Ruler()
-		if _, covered := ruler.Distance(p); covered && in != 1 || in > 1 || all > len(around) {
+		if _, covered := ruler.Distance(p); covered && in != 1 || in > 1 || all > len(neighbors) {
 			rt.Fatalf("%v is in %d of %d ranges of %+v, covered %t", p, in, all, s, covered)
 		}
 	})

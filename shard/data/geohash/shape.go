@@ -3,10 +3,10 @@ package geohash
 import "math"
 
 const (
-	earthRadius = 6372797.560856
-	mercatorMax = 20037726.37 // half the Earth's girth on the map
-	degree      = math.Pi / 180
-	roundings   = 1e-9 // is more than all roundings of a distance together, as a part of it
+	earthRadius    = 6372797.560856
+	mercatorMax    = 20037726.37 // half the Earth's girth on the map
+	degree         = math.Pi / 180
+	roundingMargin = 1e-9 // is more than all roundings of a distance together, as a part of it
 )
 
 // Distance returns the length of the great circle between two places.
@@ -34,18 +34,18 @@ type Shape struct {
 
 // Ruler measures how far places are from a shape's center.
 type Ruler struct {
-	s        *Shape
-	lon, lat float64 // of the center, in radians
-	cos      float64 // of its latitude
-	most     float64 // the haversine of the radius, and a bit more
+	s            *Shape
+	lon, lat     float64 // of the center, in radians
+	cos          float64 // of its latitude
+	maxHaversine float64 // the haversine of the radius, and a bit more
 }
 
 // Ruler returns a ruler, for as long as the shape stays as it is.
 func (s *Shape) Ruler() Ruler {
-	r := Ruler{s: s, lon: s.Center.Lon * degree, lat: s.Center.Lat * degree, most: math.Inf(1)}
+	r := Ruler{s: s, lon: s.Center.Lon * degree, lat: s.Center.Lat * degree, maxHaversine: math.Inf(1)}
 	r.cos = math.Cos(r.lat)
 	if angle := s.Radius / (2 * earthRadius); angle < math.Pi/2 {
-		r.most = math.Sin(angle) * math.Sin(angle) * (1 + roundings)
+		r.maxHaversine = math.Sin(angle) * math.Sin(angle) * (1 + roundingMargin)
 	}
 	return r
 }
@@ -59,7 +59,7 @@ func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 		}
 		return Distance(s.Center, p), true
 	}
-	if latDistance(s.Center.Lat, p.Lat) > s.Radius*(1+roundings) {
+	if latDistance(s.Center.Lat, p.Lat) > s.Radius*(1+roundingMargin) {
 		return 0, false // which costs far less to find out than the distance
 	}
 	v := math.Sin((p.Lon*degree - r.lon) / 2)
@@ -70,7 +70,7 @@ func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 	lat := p.Lat * degree
 	u := math.Sin((lat - r.lat) / 2)
 	h := float64(u*u) + float64(r.cos*math.Cos(lat)*v*v)
-	if h > r.most {
+	if h > r.maxHaversine {
 		return 0, false
 	}
 	d = 2 * earthRadius * math.Asin(math.Sqrt(h))
@@ -114,7 +114,7 @@ func (s *Shape) steps() int {
 }
 
 // around are the cells that are searched, in this order: columns east and rows north of the center's.
-var around = [9][2]int{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
+var neighbors = [9][2]int{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 
 // Ranges calls f with ranges of scores, without their upper ends, that together have all places which the shape covers. It
 // ends early if f returns false.
@@ -128,8 +128,8 @@ func (s *Shape) Ranges(f func(min, max float64) bool) {
 	}
 	a := center.area()
 	last := 0
-	var cells [len(around)]cell
-	for i, to := range around {
+	var cells [len(neighbors)]cell
+	for i, to := range neighbors {
 		east, north := to[0], to[1]
 		if steps >= 2 && (north < 0 && a.south < b.south || north > 0 && a.north > b.north ||
 			east < 0 && a.west < b.west || east > 0 && a.east > b.east) {

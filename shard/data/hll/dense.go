@@ -11,7 +11,7 @@ func Register(h []byte, index int) uint8 {
 }
 
 // BytesOf returns which bytes of a dense sketch hold a register.
-func BytesOf(index int) (from, to int) {
+func RegisterBytes(index int) (from, to int) {
 	from = headerSize + index*6/8
 	if index*6%8 > 2 {
 		return from, from + 2

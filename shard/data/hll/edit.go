@@ -8,7 +8,7 @@ type Edit struct {
 	// SparseLimit is the length in bytes beyond which a sparse sketch becomes dense.
 	SparseLimit int
 	Copied      bool   // Bytes are the Edit's own
-	Room        []byte // memory for that copy, if the caller has some
+	Scratch     []byte // memory for that copy, if the caller has some
 }
 
 // Set makes a register at least value. It returns whether that has changed it.
@@ -24,7 +24,7 @@ func (e *Edit) Set(index int, value uint8) (changed bool, err error) {
 		if f.value >= value {
 			return false, nil
 		}
-		e.own()
+		e.ensureCopied()
 		if e.Bytes, ok = f.replace(e.Bytes, index, value, e.SparseLimit); ok {
 			return true, nil
 		}
@@ -41,17 +41,17 @@ func (e *Edit) setDense(index int, value uint8) bool {
 	if Register(e.Bytes, index) >= value {
 		return false
 	}
-	e.own()
+	e.ensureCopied()
 	SetRegister(e.Bytes, index, value)
 	return true
 }
 
 // longestChange is how much longer a sparse sketch becomes at most by one change.
-const longestChange = 3
+const maxSparseGrowth = 3
 
-func (e *Edit) own() {
+func (e *Edit) ensureCopied() {
 	if !e.Copied {
-		e.Bytes, e.Copied = append(slices.Grow(e.Room[:0], len(e.Bytes)+longestChange), e.Bytes...), true
+		e.Bytes, e.Copied = append(slices.Grow(e.Scratch[:0], len(e.Bytes)+maxSparseGrowth), e.Bytes...), true
 	}
 }
 

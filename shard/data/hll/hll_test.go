@@ -62,7 +62,7 @@ func TestForged(t *testing.T) {
 			h = append(append(New()[:encodingAt], make([]byte, headerSize-encodingAt)...), h...)
 			h = append(h, make([]byte, DenseSize)...)[:DenseSize]
 		}
-		was := bytes.Clone(h)
+		prev := bytes.Clone(h)
 		_, countErr := Count(h)
 		_, denseErr := ToDense(h)
 		if err := new(Registers).Add(h); (err != nil) != (countErr != nil) || (err != nil) != (denseErr != nil) {
@@ -73,7 +73,7 @@ func TestForged(t *testing.T) {
 		for range 20 {
 			_, _ = e.Set(rapid.IntRange(0, registers-1).Draw(rt, "index"), uint8(rapid.IntRange(1, maxCount).Draw(rt, "value")))
 		}
-		if !bytes.Equal(h, was) {
+		if !bytes.Equal(h, prev) {
 			rt.Fatal("the edit has changed the caller's bytes")
 		}
 	})

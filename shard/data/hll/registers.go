@@ -51,7 +51,7 @@ func (r *Registers) Sketch() []byte {
 	h := New()[:headerSize]
 	for i := 0; i < registers; {
 		v, n := r.Values[i], 1
-		for i+n < registers && r.Values[i+n] == v && (v == 0 || n < maxValues) {
+		for i+n < registers && r.Values[i+n] == v && (v == 0 || n < maxValueRun) {
 			n++
 		}
 		if v == 0 {
@@ -125,8 +125,8 @@ func sigma(x float64) float64 {
 	}
 	for y, z := 1.0, x; ; y += y {
 		x *= x
-		was := z
-		if z += float64(x * y); z == was {
+		prev := z
+		if z += float64(x * y); z == prev {
 			return z
 		}
 	}
@@ -138,9 +138,9 @@ func tau(x float64) float64 {
 	}
 	for y, z := 1.0, 1-x; ; {
 		x = math.Sqrt(x)
-		was := z
+		prev := z
 		y *= 0.5
-		if z -= float64(float64((1-x)*(1-x)) * y); z == was {
+		if z -= float64(float64((1-x)*(1-x)) * y); z == prev {
 			return z / 3
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // selfTested is how many elements SelfTest adds, which takes some milliseconds. Redis adds 10 million.
-const selfTested = 100_000
+const selfTestElements = 100_000
 
 // SelfTest counts elements, which follow from seed, in a sketch that begins sparse and in a dense one. It returns an error if
 // they disagree, or are further off than six standard errors.
@@ -16,10 +16,10 @@ func SelfTest(seed uint64) error {
 	d, _ := ToDense(New())
 	dense, sparse := Edit{Bytes: d, Copied: true}, Edit{Bytes: New(), Copied: true, SparseLimit: usualLimit}
 	next := 1
-	for n := 1; n <= selfTested; n++ {
+	for n := 1; n <= selfTestElements; n++ {
 		var element [8]byte
 		binary.LittleEndian.PutUint64(element[:], uint64(n)^seed)
-		index, value := Place(element[:])
+		index, value := RegisterFor(element[:])
 		dense.setDense(index, value)
 		if _, err := sparse.Set(index, value); err != nil {
 			return err
@@ -33,8 +33,8 @@ func SelfTest(seed uint64) error {
 		if err != nil || a != b {
 			return fmt.Errorf("dense/sparse disagree: %d, %d", a, b)
 		}
-		most := math.Ceil(6 * 1.04 / math.Sqrt(registers) * float64(n))
-		if off := math.Abs(float64(a) - float64(n)); off > most {
+		tolerance := math.Ceil(6 * 1.04 / math.Sqrt(registers) * float64(n))
+		if off := math.Abs(float64(a) - float64(n)); off > tolerance {
 			return fmt.Errorf("%s. card:%d abserr:%.0f", "Too big error", n, off)
 		}
 	}

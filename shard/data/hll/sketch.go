@@ -47,7 +47,7 @@ func Valid(h []byte) bool {
 func IsDense(h []byte) bool { return h[encodingAt] == dense }
 
 // Cached returns the count that the sketch has kept, if that is up to date.
-func Cached(h []byte) (n int64, ok bool) {
+func CachedCount(h []byte) (n int64, ok bool) {
 	return int64(binary.LittleEndian.Uint64(h[countAt:])), h[staleAt]&staleBit == 0
 }
 
@@ -58,13 +58,13 @@ const (
 )
 
 // Cache keeps the count in the sketch.
-func Cache(h []byte, n int64) { binary.LittleEndian.PutUint64(h[countAt:], uint64(n)) }
+func SetCachedCount(h []byte, n int64) { binary.LittleEndian.PutUint64(h[countAt:], uint64(n)) }
 
 // Stale says that the count which the sketch has kept is out of date.
-func Stale(h []byte) { h[staleAt] |= staleBit }
+func InvalidateCount(h []byte) { h[staleAt] |= staleBit }
 
 // Place returns the register that an element belongs to, and the least value that this has with it.
-func Place(element []byte) (index int, value uint8) {
+func RegisterFor(element []byte) (index int, value uint8) {
 	h := hash(element)
 	return int(h & (registers - 1)), uint8(bits.TrailingZeros64(h>>indexBits|1<<hashBits)) + 1
 }

@@ -9,7 +9,7 @@ import (
 const (
 	maxShortZeros = 64
 	maxValue      = 32
-	maxValues     = 4
+	maxValueRun   = 4
 )
 
 // run is one run of a sparse sketch.
@@ -56,14 +56,14 @@ func appendValues(h []byte, value uint8, n int) []byte {
 func valueRun(value uint8, n int) byte { return 0x80 | (value-1)<<2 | byte(n-1) }
 
 // place is where a sparse sketch has a register.
-type place struct {
+type sparsePos struct {
 	run
 	first    int // register of the run
 	at, prev int // where the run and the one before it begin, prev -1: none
 }
 
 // heads tells of each first byte of a run how many registers it stands for, and whether a second byte adds its value to them.
-var heads = func() (table [256]struct{ registers, long int16 }) {
+var runTable = func() (table [256]struct{ registers, long int16 }) {
 	for b := range table {
 		r := runAt([]byte{byte(b)}, 0)
 		table[b].registers, table[b].long = int16(r.len), int16(1-r.size) // long is a mask
@@ -91,8 +91,8 @@ func skip(h []byte, index int) (at, first int) {
 		n, second := shortRuns(binary.LittleEndian.Uint64(h[next:])), 0
 		if n == 0 {
 			for _, b := range h[next : next+block] {
-				n += int(b)&second | int(heads[b].registers)&^second
-				second = int(heads[b].long) &^ second
+				n += int(b)&second | int(runTable[b].registers)&^second
+				second = int(runTable[b].long) &^ second
 			}
 		}
 		if n += int(h[next+block]) & second; sum+n > index {
@@ -105,7 +105,7 @@ func skip(h []byte, index int) (at, first int) {
 }
 
 // find looks for a register. ok is false if the sketch ends before it.
-func find(h []byte, index int) (f place, ok bool) {
+func find(h []byte, index int) (f sparsePos, ok bool) {
 	f.at, f.first = skip(h, index)
 	for f.prev = -1; f.at < len(h); f.prev, f.at, f.first = f.at, f.at+f.size, f.first+f.len {
 		if f.run = runAt(h, f.at); index < f.first+f.len {
@@ -117,9 +117,9 @@ func find(h []byte, index int) (f place, ok bool) {
 
 // replace gives the register a greater value, by the same steps as Redis, so that the bytes are the same. It returns false,
 // and has done nothing, if the sketch would become longer, and longer than limit bytes.
-func (f *place) replace(h []byte, index int, value uint8, limit int) ([]byte, bool) {
-	var room [5]byte
-	runs := room[:0]
+func (f *sparsePos) replace(h []byte, index int, value uint8, limit int) ([]byte, bool) {
+	var buf [5]byte
+	runs := buf[:0]
 	before, after := index-f.first, f.first+f.len-1-index
 	if f.value == 0 {
 		runs = appendZeros(runs, before)
@@ -134,15 +134,15 @@ func (f *place) replace(h []byte, index int, value uint8, limit int) ([]byte, bo
 		return h, false
 	}
 	h = slices.Replace(h, f.at, f.at+f.size, runs...)
-	return join(h, max(f.prev, headerSize)), true
+	return mergeRuns(h, max(f.prev, headerSize)), true
 }
 
 // join makes one of neighbouring runs with the same value, in the five runs from p on.
-func join(h []byte, p int) []byte {
+func mergeRuns(h []byte, p int) []byte {
 	for n := 0; n < 5 && p < len(h); n++ {
 		r := runAt(h, p)
 		if r.value > 0 && p+1 < len(h) {
-			if next := runAt(h, p+1); next.value == r.value && r.len+next.len <= maxValues {
+			if next := runAt(h, p+1); next.value == r.value && r.len+next.len <= maxValueRun {
 				h[p+1] = valueRun(r.value, r.len+next.len)
 				h = slices.Delete(h, p, p+1)
 				continue

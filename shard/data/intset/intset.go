@@ -148,10 +148,10 @@ func (s Set) Growth(v int64) int {
 // widen rewrites the elements at a larger width, from the last one on, as each comes to
 // stand behind where it was.
 func (s Set) widen(width int) Set {
-	n, was := s.Len(), s
+	n, old := s.Len(), s
 	s = grow(s, n*(width-s.Width()))[:headerLen+n*width]
 	for i := n - 1; i >= 0; i-- {
-		v := was.At(i)
+		v := old.At(i)
 		s.put(i, width, v)
 	}
 	s.setWidth(width)

@@ -200,7 +200,7 @@ func encodedLen(b []byte) int {
 var sizes = func() (table [256]uint8) {
 	for c := range enc64Int + 1 {
 		if c < enc12Str || c > enc32Str {
-			table[c] = uint8(sizeOther([]byte{byte(c)}))
+			table[c] = uint8(sizeSlow([]byte{byte(c)}))
 		}
 	}
 	return table
@@ -211,10 +211,10 @@ func SizeAt(b []byte) int {
 	if n := sizes[b[0]]; n != 0 {
 		return int(n)
 	}
-	return sizeOther(b)
+	return sizeSlow(b)
 }
 
-func sizeOther(b []byte) int {
+func sizeSlow(b []byte) int {
 	enc := encodedLen(b)
 	return enc + backLen(enc)
 }

@@ -39,8 +39,8 @@ func Init(b []byte) Pack {
 
 // FromEntries returns the pack whose entries are the n that b holds, in the memory
 // of room, if that is enough.
-func FromEntries(room, b []byte, n int) Pack {
-	p := append(Pack(room[:0]), make([]byte, headerLen)...)
+func FromEntries(buf, b []byte, n int) Pack {
+	p := append(Pack(buf[:0]), make([]byte, headerLen)...)
 	p = append(append(p, b...), eof)
 	p.setTotal()
 	p.setCount(n)
@@ -150,7 +150,7 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 			}
 			off += SizeAt(p[off:])
 		}
-		off = p.pass(off, skip)
+		off = p.skip(off, skip)
 	}
 	return None
 }
@@ -162,13 +162,13 @@ func (p Pack) findInt(off int, v int64, b []byte, skip int) int {
 		if e := p.Get(off); e.IsInt() && e.Int == v || !e.IsInt() && bytes.Equal(e.Str, b) {
 			return off
 		}
-		off = p.pass(off+SizeAt(p[off:]), skip)
+		off = p.skip(off+SizeAt(p[off:]), skip)
 	}
 	return None
 }
 
 // pass goes over up to n elements from off on.
-func (p Pack) pass(off, n int) int {
+func (p Pack) skip(off, n int) int {
 	for ; n > 0 && p[off] != eof; n-- {
 		off += SizeAt(p[off:])
 	}

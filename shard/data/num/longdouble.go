@@ -74,7 +74,7 @@ func AddLong(dst []byte, a, b *LongDouble) ([]byte, error) {
 	if a.inf || b.inf {
 		return dst, ErrNaNOrInf
 	}
-	sum := a.plus(b)
+	sum := a.add(b)
 	if sum.exp+longMantissa > longMaxExp {
 		return dst, ErrNaNOrInf
 	}
@@ -97,7 +97,7 @@ func AddLongDouble(dst, a, b []byte) ([]byte, error) {
 }
 
 // plus returns a+b of finite values, rounded to nearest even.
-func (a *LongDouble) plus(b *LongDouble) LongDouble {
+func (a *LongDouble) add(b *LongDouble) LongDouble {
 	if a.mant == 0 || b.mant != 0 && (a.exp < b.exp || a.exp == b.exp && a.mant < b.mant) {
 		a, b = b, a
 	}

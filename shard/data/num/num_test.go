@@ -226,7 +226,7 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := longs.Draw(t, "a"), longs.Draw(t, "b")
 		want := new(big.Float).SetPrec(longMantissa).Add(asBig(a), asBig(b))
-		if sum := a.plus(&b); asBig(sum).Cmp(want) != 0 {
+		if sum := a.add(&b); asBig(sum).Cmp(want) != 0 {
 			t.Errorf("%v + %v = %v, want %v", a, b, sum, want)
 		}
 		text := trimHuman(want.Append(nil, 'f', humanDigits), 0)

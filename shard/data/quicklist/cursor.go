@@ -88,7 +88,7 @@ func (l *List) Replace(c Cursor, b []byte) {
 	case n.used()-old+size <= int(l.limit.bytes):
 		rel := c.at - int(n.lo)
 		n.cut(rel, old)
-		e.Put(n.buf[l.open(n, rel, size):])
+		e.Put(n.buf[l.openGap(n, rel, size):])
 		l.shrink(n)
 	default:
 		rel := c.at - int(n.lo)

@@ -21,19 +21,19 @@ const nodeBytes = 48
 
 const (
 	// firstGrow is the least growth in bytes of a buffer.
-	firstGrow = 16
+	minGrowth = 16
 	// growPart: a buffer grows by this part of what it has to hold. Lists of one
 	// node may be many, so room in them counts.
-	growPart = 4
+	growthDivisor = 4
 	// slidePart: with less than this part of its capacity free a run does not
 	// slide to the other end of its buffer but gets a larger one, lest a queue
 	// move its run at each push.
-	slidePart = 8
+	slideDivisor = 8
 	// laterStart is the first buffer in bytes of a node beside others.
-	laterStart = 1024
+	initialNodeBytes = 1024
 	// fullStart: from this many nodes on, a new node gets its whole buffer at
 	// once; it is then a small part of the list.
-	fullStart = 4
+	fullSizeFromNodes = 4
 	// shrinkAbove: smaller buffers are not worth giving back.
 	shrinkAbove = 128
 )
@@ -41,10 +41,10 @@ const (
 func (n *node) used() int { return len(n.buf) - int(n.lo) }
 
 // back returns the room behind the run in bytes.
-func (n *node) back() int { return cap(n.buf) - len(n.buf) }
+func (n *node) tailSpace() int { return cap(n.buf) - len(n.buf) }
 
 // place makes the run the bytes from lo to hi of the buffer.
-func (n *node) place(lo, hi int) {
+func (n *node) setBounds(lo, hi int) {
 	n.lo, n.buf = uint32(lo), n.buf[:hi]
 }
 
@@ -63,10 +63,10 @@ func (l *List) setBuf(n *node, buf []byte) {
 
 // makeRoom provides for size bytes before the run (front) or behind it, where
 // there are too few.
-func (l *List) makeRoom(n *node, size int, front bool) {
+func (l *List) reserve(n *node, size int, front bool) {
 	used, capacity := n.used(), cap(n.buf)
 	free := capacity - used
-	if free < size || (free < capacity/slidePart && capacity < int(l.limit.bytes)) {
+	if free < size || (free < capacity/slideDivisor && capacity < int(l.limit.bytes)) {
 		l.growBuf(n, used+size, front)
 		return
 	}
@@ -81,13 +81,13 @@ func (l *List) makeRoom(n *node, size int, front bool) {
 		lo = free - stay
 	}
 	copy(n.buf[lo:capacity], n.buf[n.lo:])
-	n.place(lo, lo+used)
+	n.setBounds(lo, lo+used)
 }
 
 // growBuf moves n to a larger buffer of at least need bytes, all new room on
 // one side.
 func (l *List) growBuf(n *node, need int, front bool) {
-	size := need + max(need/growPart, firstGrow)
+	size := need + max(need/growthDivisor, minGrowth)
 	buf := alloc(max(need, min(size, int(l.limit.bytes))))
 	lo, used := 0, n.used()
 	if front {
@@ -95,7 +95,7 @@ func (l *List) growBuf(n *node, need int, front bool) {
 	}
 	copy(buf[lo:cap(buf)], n.buf[n.lo:])
 	l.setBuf(n, buf)
-	n.place(lo, lo+used)
+	n.setBounds(lo, lo+used)
 }
 
 // shrink gives back most of a buffer that is mostly room. It leaves as much room
@@ -113,29 +113,29 @@ func (l *List) shrink(n *node) {
 // shrinkEnd is shrink for a node that is being popped empty: beside others its
 // buffer is soon gone as a whole.
 func (l *List) shrinkEnd(n *node) {
-	if l.nodes < fullStart {
+	if l.nodes < fullSizeFromNodes {
 		l.shrink(n)
 	}
 }
 
 // open makes a gap of size bytes, rel bytes into the run, and returns where it is
 // in buf. It moves the shorter part where there is room for that.
-func (l *List) open(n *node, rel, size int) int {
+func (l *List) openGap(n *node, rel, size int) int {
 	front := rel < n.used()-rel
-	if front && int(n.lo) < size || !front && n.back() < size {
+	if front && int(n.lo) < size || !front && n.tailSpace() < size {
 		front = int(n.lo) >= size
-		if !front && n.back() < size {
-			l.makeRoom(n, size, false)
+		if !front && n.tailSpace() < size {
+			l.reserve(n, size, false)
 		}
 	}
 	lo, hi := int(n.lo), len(n.buf)
 	at := lo + rel
 	if front {
 		copy(n.buf[lo-size:], n.buf[lo:at])
-		n.place(lo-size, hi)
+		n.setBounds(lo-size, hi)
 		return at - size
 	}
-	n.place(lo, hi+size)
+	n.setBounds(lo, hi+size)
 	copy(n.buf[at+size:], n.buf[at:hi])
 	return at
 }
@@ -146,11 +146,11 @@ func (n *node) cut(rel, size int) {
 	at := lo + rel
 	if rel < hi-at-size {
 		copy(n.buf[lo+size:], n.buf[lo:at])
-		n.place(lo+size, hi)
+		n.setBounds(lo+size, hi)
 		return
 	}
 	copy(n.buf[at:], n.buf[at+size:])
-	n.place(lo, hi-size)
+	n.setBounds(lo, hi-size)
 }
 
 // offset returns where in buf the i-th entry is, i in [0, count).
@@ -219,8 +219,8 @@ func (l *List) startSize(neighbor *node, size int) int {
 		return size
 	}
 	start := min(neighbor.used()+neighbor.used()/16, int(l.limit.bytes))
-	if l.nodes < fullStart || neighbor.plain {
-		start = min(start, laterStart)
+	if l.nodes < fullSizeFromNodes || neighbor.plain {
+		start = min(start, initialNodeBytes)
 	}
 	return max(start, size)
 }

@@ -12,7 +12,7 @@ import (
 const DefaultFill = -2
 
 // leastFill is the lowest fill that differs from those above it: nodes of 64 KiB.
-const leastFill = -5
+const minFill = -5
 
 // countFillBytes bounds a node in bytes where the fill is a number of elements.
 const countFillBytes = 8 << 10
@@ -36,19 +36,19 @@ type limit struct {
 
 // alone is how many bytes an element has from which on it gets a node of its own, in lists that are made from now on, and so
 // do smaller ones before which a node has no room left; 0: only what is larger than a node does.
-var alone atomic.Uint32
+var plainThreshold atomic.Uint32
 
 // SetAlone changes that for all lists of this process, as DEBUG QUICKLIST-PACKED-THRESHOLD does.
-func SetAlone(bytes uint32) { alone.Store(bytes) }
+func SetPlainThreshold(bytes uint32) { plainThreshold.Store(bytes) }
 
 // IsAlone tells whether an element of so many bytes needs a node of its own because of SetAlone.
-func IsAlone(bytes int) bool {
-	n := alone.Load()
+func ExceedsPlainThreshold(bytes int) bool {
+	n := plainThreshold.Load()
 	return n > 0 && bytes >= int(n)
 }
 
 // countAny is more entries than the bytes of the largest node are enough for.
-const countAny = math.MaxUint16
+const noCountLimit = math.MaxUint16
 
 // listBytes is the size in bytes of a List itself, as allocated.
 const listBytes = 48
@@ -57,12 +57,12 @@ const listBytes = 48
 // says: -1 to -5 are 4, 8, 16, 32 and 64 KiB a node, a positive number is so many
 // elements (within 8 KiB). Lower values count as -5, and 0 as 1.
 func New(fill int) *List {
-	fill = min(max(fill, leastFill), math.MaxInt16)
+	fill = min(max(fill, minFill), math.MaxInt16)
 	l := &List{fill: int16(fill), limit: limit{bytes: countFillBytes, count: uint16(max(fill, 1))}}
 	if fill < 0 {
-		l.limit = limit{bytes: 2048 << -fill, count: countAny}
+		l.limit = limit{bytes: 2048 << -fill, count: noCountLimit}
 	}
-	if n := alone.Load(); n > 0 {
+	if n := plainThreshold.Load(); n > 0 {
 		l.limit.bytes = min(l.limit.bytes, n-1)
 	}
 	return l
@@ -96,15 +96,15 @@ func (l *List) PushBack(b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()
 	n := l.tail
-	if n == nil || !l.admits(n, size) {
+	if n == nil || !l.fits(n, size) {
 		if l.oversize(size) {
 			l.insertPlain(l.tail, b)
 			return
 		}
 		n = l.newNode(l.tail, l.startSize(l.tail, size))
 	}
-	if n.back() < size {
-		l.makeRoom(n, size, false)
+	if n.tailSpace() < size {
+		l.reserve(n, size, false)
 	}
 	hi := len(n.buf)
 	n.buf = n.buf[:hi+size]
@@ -118,16 +118,16 @@ func (l *List) PushFront(b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()
 	n := l.head
-	if n == nil || !l.admits(n, size) {
+	if n == nil || !l.fits(n, size) {
 		if l.oversize(size) {
 			l.insertPlain(nil, b)
 			return
 		}
 		n = l.newNode(nil, l.startSize(l.head, size))
-		n.place(cap(n.buf), cap(n.buf))
+		n.setBounds(cap(n.buf), cap(n.buf))
 	}
 	if int(n.lo) < size {
-		l.makeRoom(n, size, true)
+		l.reserve(n, size, true)
 	}
 	n.lo -= uint32(size)
 	e.Put(n.buf[n.lo:])
@@ -173,7 +173,7 @@ func (l *List) PopBack() (v listpack.Value, ok bool) {
 }
 
 // admits reports whether an entry of size bytes may join n.
-func (l *List) admits(n *node, size int) bool {
+func (l *List) fits(n *node, size int) bool {
 	return !n.plain && n.used()+size <= int(l.limit.bytes) && n.count < l.limit.count
 }
 
@@ -196,7 +196,7 @@ func (l *List) setPlain(n *node, b []byte) {
 // setSingle makes e the only content of n.
 func (l *List) setSingle(n *node, e *listpack.Entry) {
 	l.setBuf(n, alloc(e.Size()))
-	n.place(0, e.Size())
+	n.setBounds(0, e.Size())
 	e.Put(n.buf)
 	n.count, n.plain = 1, false
 }
@@ -205,7 +205,7 @@ func (l *List) setSingle(n *node, e *listpack.Entry) {
 func (l *List) insertAt(n *node, at int, b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()
-	if l.admits(n, size) {
+	if l.fits(n, size) {
 		l.put(n, at-int(n.lo), &e)
 		return
 	}
@@ -221,9 +221,9 @@ func (l *List) insertAt(n *node, at int, b []byte) {
 	switch {
 	case l.oversize(size):
 		l.insertPlain(before, b)
-	case before != nil && l.admits(before, size):
+	case before != nil && l.fits(before, size):
 		l.put(before, before.used(), &e)
-	case after != nil && l.admits(after, size):
+	case after != nil && l.fits(after, size):
 		l.put(after, 0, &e)
 	default:
 		l.setSingle(l.newNode(before, 0), &e)
@@ -233,7 +233,7 @@ func (l *List) insertAt(n *node, at int, b []byte) {
 
 // put adds e to n, rel bytes into its run.
 func (l *List) put(n *node, rel int, e *listpack.Entry) {
-	at := l.open(n, rel, e.Size())
+	at := l.openGap(n, rel, e.Size())
 	e.Put(n.buf[at:])
 	n.count++
 	l.length++
@@ -250,26 +250,26 @@ func (l *List) RemoveRange(start, count int) {
 	l.length -= count
 	for count > 0 {
 		next := n.next
-		take := min(count, int(n.count)-i)
-		if take == int(n.count) {
+		k := min(count, int(n.count)-i)
+		if k == int(n.count) {
 			l.unlink(n)
 		} else {
-			n.removeRun(i, take)
+			n.removeRun(i, k)
 			l.shrink(n)
 		}
-		count -= take
+		count -= k
 		n, i = next, 0
 	}
 }
 
 // removeRun removes take entries of n from the i-th on, not all it has.
-func (n *node) removeRun(i, take int) {
+func (n *node) removeRun(i, count int) {
 	from, to := n.offset(i), len(n.buf)
-	if i+take < int(n.count) {
-		to = n.offset(i + take)
+	if i+count < int(n.count) {
+		to = n.offset(i + count)
 	}
 	n.cut(from-int(n.lo), to-from)
-	n.count -= uint16(take)
+	n.count -= uint16(count)
 }
 
 // locate returns the node of element i, in [0, Len), and its index there.

@@ -194,7 +194,7 @@ func TestModel(t *testing.T) {
 
 func TestFill(t *testing.T) {
 	for fill, want := range map[int]limit{
-		-1: {4096, countAny}, -2: {8192, countAny}, -5: {65536, countAny}, -99: {65536, countAny},
+		-1: {4096, noCountLimit}, -2: {8192, noCountLimit}, -5: {65536, noCountLimit}, -99: {65536, noCountLimit},
 		0: {8192, 1}, 1: {8192, 1}, 128: {8192, 128}, 1 << 30: {8192, 1<<15 - 1},
 	} {
 		if got := New(fill).limit; got != want {

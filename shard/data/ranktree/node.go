@@ -9,7 +9,7 @@ const (
 	leafCap = 128
 	fanout  = 64
 	// firstCap is the first capacity of a tree's only leaf.
-	firstCap = 4
+	minLeafCap = 4
 )
 
 // Sizes in bytes as allocated.
@@ -31,8 +31,8 @@ type node struct {
 
 // branch is what an inner node has beside its keys.
 type branch struct {
-	kids   [fanout]*node
-	counts [fanout]uint32 // elements below each child
+	children [fanout]*node
+	counts   [fanout]uint32 // elements below each child
 }
 
 func (n *node) leaf() bool { return n.branch == nil }
@@ -101,27 +101,27 @@ func (n *node) insertKey(i int, score float64, ref uint32) {
 }
 
 // insertKid puts a child at i of an inner node with capacity.
-func (n *node) insertKid(i int, kid *node) {
+func (n *node) insertChild(i int, child *node) {
 	last := n.len()
-	copy(n.kids[i+1:], n.kids[i:last])
+	copy(n.children[i+1:], n.children[i:last])
 	copy(n.counts[i+1:], n.counts[i:last])
-	n.kids[i], n.counts[i] = kid, uint32(kid.size())
-	n.insertKey(i, kid.scores[0], kid.refs[0])
+	n.children[i], n.counts[i] = child, uint32(child.size())
+	n.insertKey(i, child.scores[0], child.refs[0])
 }
 
 // refresh makes key and count of child i what the child is now.
 func (n *node) refresh(i int) {
-	kid := n.kids[i]
-	n.counts[i] = uint32(kid.size())
-	n.scores[i], n.refs[i] = kid.scores[0], kid.refs[0]
+	child := n.children[i]
+	n.counts[i] = uint32(child.size())
+	n.scores[i], n.refs[i] = child.scores[0], child.refs[0]
 }
 
 // remove removes the entries from i up to j.
 func (n *node) remove(i, j int) {
 	if last := n.len(); !n.leaf() {
-		copy(n.kids[i:], n.kids[j:last])
+		copy(n.children[i:], n.children[j:last])
 		copy(n.counts[i:], n.counts[j:last])
-		clear(n.kids[last-(j-i) : last])
+		clear(n.children[last-(j-i) : last])
 	}
 	n.scores = slices.Delete(n.scores, i, j)
 	n.refs = slices.Delete(n.refs, i, j)
@@ -129,11 +129,11 @@ func (n *node) remove(i, j int) {
 
 // moveTail moves the entries of n from i on to the front of its right neighbor.
 func (n *node) moveTail(i int, right *node) {
-	count, had := n.len()-i, right.len()
+	count, oldLen := n.len()-i, right.len()
 	if !n.leaf() {
-		copy(right.kids[count:], right.kids[:had])
-		copy(right.counts[count:], right.counts[:had])
-		copy(right.kids[:count], n.kids[i:n.len()])
+		copy(right.children[count:], right.children[:oldLen])
+		copy(right.counts[count:], right.counts[:oldLen])
+		copy(right.children[:count], n.children[i:n.len()])
 		copy(right.counts[:count], n.counts[i:n.len()])
 	}
 	right.scores = slices.Insert(right.scores, 0, n.scores[i:]...)
@@ -144,9 +144,9 @@ func (n *node) moveTail(i int, right *node) {
 // moveHead moves the first count entries of right to the end of n, its left
 // neighbor.
 func (n *node) moveHead(count int, right *node) {
-	if had := n.len(); !n.leaf() {
-		copy(n.kids[had:], right.kids[:count])
-		copy(n.counts[had:], right.counts[:count])
+	if oldLen := n.len(); !n.leaf() {
+		copy(n.children[oldLen:], right.children[:count])
+		copy(n.counts[oldLen:], right.counts[:count])
 	}
 	n.scores = append(n.scores, right.scores[:count]...)
 	n.refs = append(n.refs, right.refs[:count]...)

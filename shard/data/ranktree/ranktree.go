@@ -45,36 +45,36 @@ func (t *Tree) Insert(score float64, ref uint32) (added bool) {
 // splits up to the root.
 func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	if t.root == leaf && leaf.len() == cap(leaf.scores) && leaf.len() < leafCap {
-		t.resize(leaf, min(leafCap, max(firstCap, leaf.len()*3/2)))
+		t.resize(leaf, min(leafCap, max(minLeafCap, leaf.len()*3/2)))
 	}
-	n, at, right := t.makeRoom(leaf, i)
+	n, at, right := t.splitIfFull(leaf, i)
 	n.insertKey(at, score, ref)
 	for d := p.depth - 1; d >= 0; d-- {
 		s := p.steps[d]
 		if right == nil {
 			s.n.counts[s.i]++
-			if i == 0 && s.n.kids[s.i].len() > 0 {
-				kid := s.n.kids[s.i]
-				s.n.scores[s.i], s.n.refs[s.i] = kid.scores[0], kid.refs[0]
+			if i == 0 && s.n.children[s.i].len() > 0 {
+				child := s.n.children[s.i]
+				s.n.scores[s.i], s.n.refs[s.i] = child.scores[0], child.refs[0]
 			}
 			continue
 		}
 		s.n.refresh(s.i)
-		parent, at, split := t.makeRoom(s.n, s.i+1)
-		parent.insertKid(at, right)
+		parent, at, split := t.splitIfFull(s.n, s.i+1)
+		parent.insertChild(at, right)
 		right = split
 	}
 	if right != nil {
 		root := t.newInner()
-		root.insertKid(0, t.root)
-		root.insertKid(1, right)
+		root.insertChild(0, t.root)
+		root.insertChild(1, right)
 		t.root = root
 	}
 }
 
 // makeRoom splits n if it is full. It returns the node and the place there that
 // place i of n is now, and the new right neighbor of n, if any.
-func (t *Tree) makeRoom(n *node, i int) (into *node, at int, right *node) {
+func (t *Tree) splitIfFull(n *node, i int) (into *node, at int, right *node) {
 	count := n.len()
 	if count < n.limit() {
 		return n, i, nil
@@ -159,12 +159,12 @@ func (t *Tree) DeleteRange(start, count int, each func(score float64, ref uint32
 	for count > 0 {
 		var p path
 		leaf, i := t.descendRank(start, &p)
-		take := min(count, leaf.len()-i)
-		for j := i; each != nil && j < i+take; j++ {
+		n := min(count, leaf.len()-i)
+		for j := i; each != nil && j < i+n; j++ {
 			each(leaf.scores[j], leaf.refs[j])
 		}
-		t.removeAt(&p, leaf, i, take)
-		count -= take
+		t.removeAt(&p, leaf, i, n)
+		count -= n
 	}
 }
 
@@ -175,14 +175,14 @@ func (t *Tree) removeAt(p *path, leaf *node, i, count int) {
 	leaf.remove(i, i+count)
 	for d := p.depth - 1; d >= 0; d-- {
 		s := p.steps[d]
-		kid := s.n.kids[s.i]
+		child := s.n.children[s.i]
 		s.n.counts[s.i] -= uint32(count)
-		if kid.len() == 0 {
-			t.removeKid(s.n, s.i)
+		if child.len() == 0 {
+			t.removeChild(s.n, s.i)
 			continue
 		}
-		s.n.scores[s.i], s.n.refs[s.i] = kid.scores[0], kid.refs[0]
-		if kid.len() < kid.limit()/4 && s.n.len() > 1 {
+		s.n.scores[s.i], s.n.refs[s.i] = child.scores[0], child.refs[0]
+		if child.len() < child.limit()/4 && s.n.len() > 1 {
 			t.balance(s.n, min(s.i, s.n.len()-2))
 		}
 	}
@@ -190,25 +190,25 @@ func (t *Tree) removeAt(p *path, leaf *node, i, count int) {
 }
 
 // removeKid removes the empty child i of n.
-func (t *Tree) removeKid(n *node, i int) {
-	kid := n.kids[i]
-	if kid.leaf() {
-		kid.unlink()
+func (t *Tree) removeChild(n *node, i int) {
+	child := n.children[i]
+	if child.leaf() {
+		child.unlink()
 	}
-	t.drop(kid)
+	t.drop(child)
 	n.remove(i, i+1)
 }
 
 // balance makes children i and i+1 of n one, if that leaves room to grow, else
 // equally long.
 func (t *Tree) balance(n *node, i int) {
-	left, right := n.kids[i], n.kids[i+1]
+	left, right := n.children[i], n.children[i+1]
 	total := left.len() + right.len()
 	switch half := total / 2; {
 	case total <= left.limit()*3/4:
 		left.moveHead(right.len(), right)
 		n.refresh(i)
-		t.removeKid(n, i+1)
+		t.removeChild(n, i+1)
 		return
 	case left.len() < half:
 		left.moveHead(half-left.len(), right)
@@ -224,12 +224,12 @@ func (t *Tree) balance(n *node, i int) {
 func (t *Tree) lowerRoot() {
 	for !t.root.leaf() && t.root.len() <= 1 {
 		old := t.root
-		if t.root = old.kids[0]; t.root == nil {
+		if t.root = old.children[0]; t.root == nil {
 			t.root = t.newLeaf(0)
 		}
 		t.drop(old)
 	}
-	if n := t.root; n.leaf() && cap(n.scores) > firstCap && n.len() < cap(n.scores)/4 {
-		t.resize(n, max(firstCap, 2*n.len()))
+	if n := t.root; n.leaf() && cap(n.scores) > minLeafCap && n.len() < cap(n.scores)/4 {
+		t.resize(n, max(minLeafCap, 2*n.len()))
 	}
 }

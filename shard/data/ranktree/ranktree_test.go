@@ -232,15 +232,15 @@ func checkNodes(t *rapid.T, tree *Tree) {
 		mem += branchBytes
 		sum := 0
 		for i := range n.len() {
-			kid := n.kids[i]
-			got := walk(kid, depth+1)
-			if int(n.counts[i]) != got || n.scores[i] != kid.scores[0] || n.refs[i] != kid.refs[0] {
+			child := n.children[i]
+			got := walk(child, depth+1)
+			if int(n.counts[i]) != got || n.scores[i] != child.scores[0] || n.refs[i] != child.refs[0] {
 				t.Fatalf("child %d: %d elements, told %d; its least key is not kept", i, got, n.counts[i])
 			}
 			sum += got
 		}
-		for _, kid := range n.kids[n.len():] {
-			if kid != nil {
+		for _, child := range n.children[n.len():] {
+			if child != nil {
 				t.Fatal("a removed child is kept alive")
 			}
 		}
@@ -313,7 +313,7 @@ func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 				t.Fatalf("score %v, want %v", it.Score(), up)
 			}
 		}
-		if tree.root.kids[0].leaf() {
+		if tree.root.children[0].leaf() {
 			t.Fatal("the tree is too low for this test")
 		}
 		checkNodes(t, tree)

@@ -53,7 +53,7 @@ type bound struct {
 }
 
 // before returns how many of n's keys are before b.
-func (t *Tree) before(n *node, b *bound) int {
+func (t *Tree) countBefore(n *node, b *bound) int {
 	if b.order == byMember {
 		return t.searchMembers(n, 0, n.len(), b)
 	}
@@ -112,11 +112,11 @@ func (t *Tree) memberBefore(ref uint32, b *bound) bool {
 func (t *Tree) descend(b *bound, p *path) (leaf *node, i int) {
 	n := t.root
 	for !n.leaf() {
-		i := max(t.before(n, b)-1, 0)
+		i := max(t.countBefore(n, b)-1, 0)
 		p.push(n, i)
-		n = n.kids[i]
+		n = n.children[i]
 	}
-	return n, t.before(n, b)
+	return n, t.countBefore(n, b)
 }
 
 // locate finds the place of (score, member): where it is, if found, else where
@@ -141,7 +141,7 @@ func (t *Tree) descendRank(rank int, p *path) (leaf *node, i int) {
 			rank -= int(n.counts[i])
 		}
 		p.push(n, i)
-		n = n.kids[i]
+		n = n.children[i]
 	}
 	return n, rank
 }

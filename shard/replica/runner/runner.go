@@ -46,14 +46,14 @@ type Config struct {
 
 // Runner runs one replica. Its methods may be called from any goroutine.
 type Runner struct {
-	cfg    Config
-	r      *replica.Node
-	inbox  chan event
-	stop   chan struct{}
-	done   chan struct{}
-	err    error // why it stopped; read after done
-	status atomic.Pointer[replica.Status]
-	waits  map[uint64]chan<- error
+	cfg     Config
+	node    *replica.Node
+	inbox   chan event
+	stop    chan struct{}
+	done    chan struct{}
+	err     error // why it stopped; read after done
+	status  atomic.Pointer[replica.Status]
+	waiters map[uint64]chan<- error
 
 	stopping atomic.Bool
 	lost     atomic.Int64
@@ -65,7 +65,7 @@ type event struct {
 	msg []byte
 	do  func(*replica.Node) (ticket uint64, err error)
 	// end is told the outcome: do's error, or that of its ticket. nil: nobody waits.
-	end chan<- error
+	result chan<- error
 }
 
 // Start starts the replica that the log has, or a new one.
@@ -97,8 +97,8 @@ func start(cfg Config, state wal.State) (*Runner, error) {
 	}
 	cfg.Node.State = wal.State{}
 	n := &Runner{
-		cfg: cfg, r: r, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
-		waits: map[uint64]chan<- error{},
+		cfg: cfg, node: r, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
+		waiters: map[uint64]chan<- error{},
 	}
 	n.publish()
 	go n.run()
@@ -109,12 +109,12 @@ func start(cfg Config, state wal.State) (*Runner, error) {
 // the first of another group, alone: with all that is in the log, agreed on or not, and
 // with what change does to the machine after that. change returns the last entry that the
 // machine has seen then. After an error the log is of no use if it was changed.
-func (n *Runner) Refound(change func() (applied uint64, err error)) (*Runner, error) {
+func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runner, error) {
 	n.Stop()
 	if n.err != nil {
 		return nil, n.err
 	}
-	index, term, err := n.r.Salvage()
+	index, term, err := n.node.Salvage()
 	if err != nil {
 		return nil, err
 	}
@@ -150,25 +150,25 @@ func (n *Runner) Step(msg []byte) {
 // replica.ErrUnknown, with the context's error if that ended first, when nobody can
 // tell.
 func (n *Runner) Propose(ctx context.Context, data []byte) error {
-	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.Propose(data) })
+	return n.submit(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.Propose(data) })
 }
 
 // ReadIndex returns when the machine has applied all that was agreed on before the
 // call. It may be called at any replica.
 func (n *Runner) ReadIndex(ctx context.Context) error {
-	return n.ask(ctx, nil, func(r *replica.Node) (uint64, error) { return r.ReadIndex() })
+	return n.submit(ctx, nil, func(r *replica.Node) (uint64, error) { return r.ReadIndex() })
 }
 
 // ChangeConf changes the configuration, at the leader, and returns when the change
 // is complete. Errors are Propose's, replica.ErrChanging, ErrChange and ErrBehind.
 func (n *Runner) ChangeConf(ctx context.Context, changes ...replica.Change) error {
-	return n.ask(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.ProposeConf(changes...) })
+	return n.submit(ctx, replica.ErrUnknown, func(r *replica.Node) (uint64, error) { return r.ProposeConf(changes...) })
 }
 
 // TransferLeader asks another voter to take over, at the leader; Status tells
 // whether it has.
 func (n *Runner) TransferLeader(ctx context.Context, to uint64) error {
-	return n.ask(ctx, nil, func(r *replica.Node) (uint64, error) { return 0, r.TransferLeader(to) })
+	return n.submit(ctx, nil, func(r *replica.Node) (uint64, error) { return 0, r.TransferLeader(to) })
 }
 
 // ReportUnreachable tells that a message to the replica could not be delivered.
@@ -181,27 +181,27 @@ func (n *Runner) ReportUnreachable(id uint64) {
 
 // ask has the runner do something and waits for its outcome. late is what it means
 // that the context ends, or the runner, after it was asked.
-func (n *Runner) ask(ctx context.Context, late error, do func(*replica.Node) (uint64, error)) error {
-	end := make(chan error, 1)
+func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*replica.Node) (uint64, error)) error {
+	result := make(chan error, 1)
 	select {
-	case n.inbox <- event{do: do, end: end}:
+	case n.inbox <- event{do: do, result: result}:
 	case <-n.done:
 		return ErrStopped
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	select {
-	case err := <-end:
+	case err := <-result:
 		return err
 	case <-n.done:
 		select {
-		case err := <-end:
+		case err := <-result:
 			return err
 		default:
-			return errors.Join(late, ErrStopped)
+			return errors.Join(uncertainErr, ErrStopped)
 		}
 	case <-ctx.Done():
-		return errors.Join(late, ctx.Err())
+		return errors.Join(uncertainErr, ctx.Err())
 	}
 }
 
@@ -251,21 +251,21 @@ func (n *Runner) run() {
 		case <-n.stop:
 			return
 		case <-ticker.C:
-			n.r.Tick()
+			n.node.Tick()
 			n.publish()
 		case e := <-n.inbox:
-			n.take(e)
+			n.handle(e)
 			for range min(len(n.inbox), batchSize) {
-				n.take(<-n.inbox)
+				n.handle(<-n.inbox)
 			}
 		}
-		n.err = n.work()
+		n.err = n.processReady()
 	}
 }
 
-func (n *Runner) take(e event) {
+func (n *Runner) handle(e event) {
 	if e.do == nil {
-		if err := n.r.Step(e.msg); err != nil {
+		if err := n.node.Step(e.msg); err != nil {
 			// Told at the first, second, fourth, eighth …: a flood is not told as one.
 			if c := n.refused.Add(1); c&(c-1) == 0 && n.cfg.Node.Warn != nil {
 				n.cfg.Node.Warn("%v (refused so far: %d)", err, c)
@@ -273,28 +273,28 @@ func (n *Runner) take(e event) {
 		}
 		return
 	}
-	ticket, err := e.do(n.r)
+	ticket, err := e.do(n.node)
 	switch {
-	case e.end == nil:
+	case e.result == nil:
 	case err != nil || ticket == 0:
-		e.end <- err
+		e.result <- err
 	default:
-		n.waits[ticket] = e.end
+		n.waiters[ticket] = e.result
 	}
 }
 
 // work saves, sends and applies all that is ready.
-func (n *Runner) work() error {
-	for n.r.HasReady() {
-		rd := n.r.Ready()
-		n.send(rd.Now)
-		if rd.Saves {
+func (n *Runner) processReady() error {
+	for n.node.HasReady() {
+		rd := n.node.Ready()
+		n.send(rd.BeforeSave)
+		if rd.NeedsSave {
 			if err := n.cfg.Log.Save(n.cfg.Group, rd.Save); err != nil {
 				return err
 			}
 		}
-		n.send(rd.Later)
-		done, err := n.r.Advance()
+		n.send(rd.AfterSave)
+		done, err := n.node.Advance()
 		if err != nil {
 			return err
 		}
@@ -303,8 +303,8 @@ func (n *Runner) work() error {
 			n.cfg.Observe(n.Status())
 		}
 		for _, o := range done.Outcomes {
-			n.waits[o.Ticket] <- o.Err
-			delete(n.waits, o.Ticket)
+			n.waiters[o.Ticket] <- o.Err
+			delete(n.waiters, o.Ticket)
 		}
 	}
 	return nil
@@ -317,6 +317,6 @@ func (n *Runner) send(msgs []replica.Message) {
 }
 
 func (n *Runner) publish() {
-	s := n.r.Status()
+	s := n.node.Status()
 	n.status.Store(&s)
 }

@@ -90,7 +90,7 @@ func (c *cluster) send(from, to uint64, msg []byte) {
 
 func (c *cluster) start(id uint64, fs *disk.Memory, bootstrap bool) *member {
 	c.t.Helper()
-	log, err := wal.Open(fs, wal.Options{Segment: 4 << 10})
+	log, err := wal.Open(fs, wal.Options{SegmentSize: 4 << 10})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func (c *cluster) kill(id uint64) *disk.Memory {
 	c.cutOff(id, true)
 	m := c.nodes[id]
 	m.Stop()
-	return m.fs.Crash(id)
+	return m.fs.AfterPowerLoss(id)
 }
 
 func (c *cluster) wait(what string, ok func() bool) {
