@@ -30,8 +30,8 @@ func TestAbreast(t *testing.T) {
 		}
 		for k, lines := range abreastCalls {
 			g := b.sagas.NewBatcher()
-			of := &g.kinds[looks+kind(k)]
-			of.most = maxBatchCalls
+			of := &g.queues[programReads+batchKind(k)]
+			of.maxCalls = maxBatchCalls
 			var wanted []string
 			var calls []*saga.Call
 			for _, line := range lines {
@@ -53,10 +53,10 @@ func TestAbreast(t *testing.T) {
 func TestInEachOthersWay(t *testing.T) {
 	r := newRig(t, 5)
 	g, c := r.sagas.NewBatcher(), newCompany()
-	g.kinds[changes].most = maxBatchCalls
+	g.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
-		if g.Add(c, uint64(i), r.call(fields(line))); len(g.kinds[changes].next.members) != i%2+1 {
-			t.Errorf("after %s the group has %d calls", line, len(g.kinds[changes].next.members))
+		if g.Add(c, uint64(i), r.call(fields(line))); len(g.queues[programWrites].collecting.members) != i%2+1 {
+			t.Errorf("after %s the group has %d calls", line, len(g.queues[programWrites].collecting.members))
 		}
 	}
 	c.await(r, g, 3)

@@ -15,29 +15,29 @@ import (
 // NewCoordinators returns the coordinators of a node, joined to its shards, and starts their
 // supervisor.
 func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error) {
-	base := &actors{env: env}
+	base := &actorRuntime{env: env}
 	n := New(env, base)
-	env.Pulse.Clock = func() int64 { return clock.Now().Milliseconds() }
+	env.Liveness.Clock = func() int64 { return clock.Now().Milliseconds() }
 	env.Dial = dial
-	n.Join()
+	n.AttachShards()
 	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
 	pid, err := s.Root.SpawnNamed(props, "coordinators")
 	if err != nil {
 		return nil, fmt.Errorf("spawn coordinators: %w", err)
 	}
-	base.supervise = func(message any) { s.Root.Send(pid, message) }
+	base.sendToSupervisor = func(message any) { s.Root.Send(pid, message) }
 	return n, nil
 }
 
 // Join connects the shards to n. Call it after they were opened and before they are used.
-func (n *Coordinators) Join() {
+func (n *Coordinators) AttachShards() {
 	for i, h := range n.env.Shards {
 		h.Engine.SetCoordinators(i, n)
 	}
 }
 
 // Panicked implements Base.
-func (a *actors) Panicked(id engine.SagaID, p any) {
+func (a *actorRuntime) OnPanic(id engine.SagaID, p any) {
 	slog.Error("a saga panicked", "saga", id, "panic", p, "stack", string(debug.Stack()))
 }
 
@@ -47,21 +47,21 @@ type supervisor struct{}
 // Receive implements actor.Actor.
 func (supervisor) Receive(ctx actor.Context) {
 	if s, ok := ctx.Message().(Saga); ok {
-		ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &child{s} }))
+		ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &sagaActor{s} }))
 	}
 }
 
 // child runs one saga.
-type child struct{ saga Saga }
+type sagaActor struct{ saga Saga }
 
 // Receive implements actor.Actor.
-func (c *child) Receive(ctx actor.Context) {
+func (c *sagaActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		root, self := ctx.ActorSystem().Root, ctx.Self()
-		c.saga.Run(func(message any) { root.Send(self, message) })
-	case *engine.SagaResponse, posted, tick, fenced:
-		c.saga.Turn(m)
+		c.saga.Start(func(message any) { root.Send(self, message) })
+	case *engine.SagaResponse, postedMsg, tickMsg, fencedMsg:
+		c.saga.Handle(m)
 	default:
 		return
 	}

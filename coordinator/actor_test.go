@@ -109,7 +109,7 @@ func (r *rig) block(call *saga.Call, b *saga.Blocked) {
 	b.Waiter.Claim = func() bool { return claimed.CompareAndSwap(false, true) }
 	b.Waiter.Done = func(out []byte) { r.served <- flat(out) }
 	if b.Resume {
-		again := call.Own()
+		again := call.Clone()
 		again.Block = func(b *saga.Blocked) { r.block(again, b) }
 		b.Waiter.Handoff = r.sagas.Handoff(b.Waiter.Saga, again, func() {
 			if len(again.Out.Buf) > 0 {
@@ -286,12 +286,12 @@ func TestCrashedCoordinator(t *testing.T) {
 	row := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
 	r := newRig(t, 4, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
-		t.Ask(t.Find("set"), nil, t.Args[1], []byte("half"))
-		t.Ask(t.Find("set"), nil, t.Args[2], []byte("half"))
+		t.DoOne(t.Find("set"), nil, t.Args[1], []byte("half"))
+		t.DoOne(t.Find("set"), nil, t.Args[2], []byte("half"))
 		panic("halfway")
 	}})
 	r.submit(r.call([]string{"MSET", "a", "1", "b", "2"}))
-	if got := r.submit(r.call([]string{"HALFWAY", "a", "b"})); got != "-"+string(saga.ErrUndone) {
+	if got := r.submit(r.call([]string{"HALFWAY", "a", "b"})); got != "-"+string(saga.ErrRolledBack) {
 		t.Errorf("the crashed command answered %q", got)
 	}
 	r.settle()

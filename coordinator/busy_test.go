@@ -14,9 +14,9 @@ import (
 func TestWaitingScriptIsNotBusy(t *testing.T) {
 	r, peers := newPeerRig(t)
 	const threshold = 1000
-	running, now := r.node.Env.Running, time.Now().UnixMilli()
+	running, now := r.node.Env.ScriptTracker, time.Now().UnixMilli()
 	tick := func() bool {
-		now += beatMillis
+		now += tickMillis
 		running.Tick(now, threshold)
 		return running.Busy()
 	}
@@ -30,7 +30,7 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		orders = append(orders, peers.sent()...)
 		return len(orders) > 1
 	})
-	for range 10 * threshold / beatMillis {
+	for range 10 * threshold / tickMillis {
 		if tick() {
 			t.Error("a script that only waits makes the node busy")
 			break
@@ -38,7 +38,7 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 	}
 
 	o := orders[0]
-	r.sagas.Take(&engine.SagaResponse{
+	r.sagas.HandleResponse(&engine.SagaResponse{
 		Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
 		Out: []byte("$-1\r\n"), Ends: []int{5},
 	})

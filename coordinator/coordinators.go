@@ -14,22 +14,22 @@ import (
 // in the sagas of all nodes.
 type Coordinators struct {
 	env          *saga.Env
-	base         Base
-	participants participants
+	runtime      Runtime
+	participants participantSets
 	peers        Peers
 
-	mu      sync.Mutex
-	live    map[engine.SagaID]*instance
-	waiters map[engine.SagaID]*engine.Waiter // of blocked calls, see Await
-	failed  []engine.SagaID                  // the last maxFailed sagas whose participants were left to decide
-	beat    int64                            // Unix milliseconds of the last tick
+	mu       sync.Mutex
+	live     map[engine.SagaID]*instance
+	waiters  map[engine.SagaID]*engine.Waiter // of blocked calls, see Await
+	inDoubt  []engine.SagaID                  // the last maxFailed sagas whose participants were left to decide
+	lastTick int64                            // Unix milliseconds of the last tick
 
-	spare sync.Pool // of *instance
+	instancePool sync.Pool // of *instance
 }
 
 // maxFailed bounds how many sagas are remembered whose participants were left to decide: by a defect, or as others
 // were down.
-const maxFailed = 4096
+const maxInDoubt = 4096
 
 // Submit carries out a call, which must own its memory (Call.Own) and have Post.
 // It calls done once, on any goroutine, when the reply is in call.Out. If call.Block
@@ -50,7 +50,7 @@ func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 // is ready, that function runs the call again, as the saga id. done is as Submit's.
 func (n *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64) {
 	return func(db int, key []byte, position uint64) {
-		handed := &saga.Handed{Shard: n.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
+		handed := &saga.Handoff{Shard: n.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
 		n.start(&instance{n: n, id: id, call: call, done: done}, handed)
 	}
 }
@@ -66,29 +66,29 @@ func (n *Coordinators) Live() int {
 
 // beatMillis is how often coordinators look for lost answers, in milliseconds. On this node
 // none is lost, but a wound may come before its coordinator can take it.
-const beatMillis = 100
+const tickMillis = 100
 
 // Tick is to be called about every beatMillis, with the time in Unix milliseconds.
 func (n *Coordinators) Tick(now int64) {
 	n.mu.Lock()
-	due := now-n.beat >= beatMillis || now < n.beat
+	due := now-n.lastTick >= tickMillis || now < n.lastTick
 	if due {
-		n.beat = now
+		n.lastTick = now
 	}
 	n.mu.Unlock()
 	if due {
 		n.env.Eras.Tick()
 		n.participants.each(func(p *participant.Participants) { p.Tick(now) })
-		n.Stir()
+		n.Resend()
 	}
 }
 
 // Stir makes sagas send again to shards that have moved. It is to be called when there is a
 // new directory.
-func (n *Coordinators) Stir() {
+func (n *Coordinators) Resend() {
 	n.each(func(c *instance) {
-		if c.beats++; c.beats > 1 { // one that has just begun waits for nothing yet
-			c.pass(tick{})
+		if c.ticks++; c.ticks > 1 { // one that has just begun waits for nothing yet
+			c.enqueue(tickMsg{})
 		}
 	})
 }
@@ -106,32 +106,32 @@ func (n *Coordinators) each(f func(*instance)) {
 	}
 }
 
-func (n *Coordinators) start(c *instance, handed *saga.Handed) {
+func (n *Coordinators) start(c *instance, handed *saga.Handoff) {
 	c.coordinator = *n.env.NewCoordinator(c.id, c.call, c, handed)
-	n.enter(c)
-	n.base.Began(c.id, c.call, c.tickets())
-	n.base.Spawn(c)
+	n.register(c)
+	n.runtime.OnBegin(c.id, c.call, c.tickets())
+	n.runtime.Spawn(c)
 }
 
-func (n *Coordinators) enter(c *instance) {
+func (n *Coordinators) register(c *instance) {
 	n.mu.Lock()
 	n.live[c.id] = c
 	n.mu.Unlock()
 }
 
 // forget makes the node forget a saga that has ended.
-func (c *instance) forget() {
+func (c *instance) unregister() {
 	c.n.mu.Lock()
-	offers := c.drop(c.coordinator.InDoubt())
+	offers := c.unregisterLocked(c.coordinator.InDoubt())
 	c.n.mu.Unlock()
 	c.n.declineOffers(offers)
 }
 
 // giveUp ends a coordinator that has panicked maxCrashes times. Its participants decide among
 // themselves.
-func (n *Coordinators) giveUp(c *instance) {
+func (n *Coordinators) dropFailed(c *instance) {
 	n.mu.Lock()
-	offers := c.drop(true)
+	offers := c.unregisterLocked(true)
 	n.mu.Unlock()
 	n.declineOffers(offers)
 }
@@ -140,7 +140,7 @@ func (n *Coordinators) giveUp(c *instance) {
 // for a reminder.
 func (n *Coordinators) declineOffers(offers []*engine.SagaResponse) {
 	for _, a := range offers {
-		n.Take(a)
+		n.HandleResponse(a)
 	}
 }
 
@@ -157,16 +157,16 @@ func (c *instance) declineOffersEarly() {
 
 // drop makes the node forget the saga, and returns what is to be declined. With failed its participants are told to
 // decide. The caller holds n.mu.
-func (c *instance) drop(failed bool) (offers []*engine.SagaResponse) {
+func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
 	n := c.n
 	delete(n.live, c.id)
 	offers, c.offers = c.offers, nil
-	if !failed {
+	if !inDoubt {
 		return offers
 	}
-	if n.failed = append(n.failed, c.id); len(n.failed) > maxFailed {
-		n.failed[1] = max(n.failed[0], n.failed[1]) // see leftInDoubt
-		n.failed = n.failed[1:]
+	if n.inDoubt = append(n.inDoubt, c.id); len(n.inDoubt) > maxInDoubt {
+		n.inDoubt[1] = max(n.inDoubt[0], n.inDoubt[1]) // see leftInDoubt
+		n.inDoubt = n.inDoubt[1:]
 	}
 	return offers
 }
@@ -174,5 +174,5 @@ func (c *instance) drop(failed bool) (offers []*engine.SagaResponse) {
 // leftInDoubt tells whether the participants of a saga that has ended may have been left to decide. If the list of those is full,
 // its first one stands for all that are as old. The caller holds n.mu.
 func (n *Coordinators) leftInDoubt(id engine.SagaID) bool {
-	return slices.Contains(n.failed, id) || len(n.failed) == maxFailed && id <= n.failed[0]
+	return slices.Contains(n.inDoubt, id) || len(n.inDoubt) == maxInDoubt && id <= n.inDoubt[0]
 }

@@ -25,7 +25,7 @@ func (r *rig) ticking() {
 	r.t.Cleanup(func() { close(stop); <-stopped })
 	go func() {
 		defer close(stopped)
-		for now := time.Now().UnixMilli(); ; now += beatMillis {
+		for now := time.Now().UnixMilli(); ; now += tickMillis {
 			select {
 			case <-stop:
 				return
@@ -64,7 +64,7 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 				return true
 			}
 			// This node's shard was busy, so the saga needs another round.
-			r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
+			r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
 		}
 		return false
 	})
@@ -85,7 +85,7 @@ func TestCutDecidesNothing(t *testing.T) {
 	for vote, want := range map[engine.RequestKind]string{engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1"} {
 		r, p := newPeerRig(t)
 		run := r.inDoubt(p)
-		if !(host{r.sagas, 0}).Missing() {
+		if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
 			t.Error("outcomes may be forgotten that the other node will ask for")
 		}
 		p.cutFor(0)
@@ -152,7 +152,7 @@ func TestOfferOutlastsACut(t *testing.T) {
 func TestReadsOverNodesNeedTheLease(t *testing.T) {
 	r, p := newPeerRig(t)
 	var fenced atomic.Bool
-	r.sagas.env.Pulse.Fenced = fenced.Load
+	r.sagas.env.Liveness.Fenced = fenced.Load
 	for _, want := range []string{"*2 $-1 $-1", "-" + string(saga.ErrDown)} {
 		call, replied := r.call([]string{"MGET", r.nameAt(here), r.nameAt(there)}), make(chan string, 1)
 		call.Now = time.Now().UnixMilli()
@@ -165,7 +165,7 @@ func TestReadsOverNodesNeedTheLease(t *testing.T) {
 				} else if len(o.Work) > 0 {
 					a.Out, a.Ends = []byte("$-1\r\n"), []int{5}
 				}
-				r.sagas.Take(a)
+				r.sagas.HandleResponse(a)
 			}
 			return len(replied) > 0
 		})

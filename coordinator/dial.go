@@ -16,11 +16,11 @@ func dial(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) 
 	c, err := net.DialTimeout("tcp", net.JoinHostPort(host, port), timeout)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return refused{err}, nil
+		return refusedConn{err}, nil
 	case err != nil:
 		return nil, err
 	}
-	return &impatient{c, timeout}, nil
+	return &timeoutConn{c, timeout}, nil
 }
 
 // DialTLS returns a saga.Dial that speaks TLS. config is called for each connection.
@@ -34,28 +34,28 @@ func DialTLS(config func() (*tls.Config, error)) saga.Dial {
 		if err != nil {
 			return nil, err
 		}
-		return &impatient{c, timeout}, nil
+		return &timeoutConn{c, timeout}, nil
 	}
 }
 
 // refused is a connection that the other side does not want. As in Redis, that is noticed when it is written to.
-type refused struct{ error }
+type refusedConn struct{ error }
 
-func (r refused) Read([]byte) (int, error)  { return 0, r.error }
-func (r refused) Write([]byte) (int, error) { return 0, r.error }
-func (refused) Close() error                { return nil }
+func (r refusedConn) Read([]byte) (int, error)  { return 0, r.error }
+func (r refusedConn) Write([]byte) (int, error) { return 0, r.error }
+func (refusedConn) Close() error                { return nil }
 
 // impatient is a connection on which nothing may take longer than a timeout.
-type impatient struct {
+type timeoutConn struct {
 	net.Conn
 	timeout time.Duration
 }
 
 // maxWrite is how many bytes may take the timeout.
-const maxWrite = 64 << 10
+const maxWriteChunk = 64 << 10
 
 // Read implements io.Reader.
-func (c *impatient) Read(b []byte) (int, error) {
+func (c *timeoutConn) Read(b []byte) (int, error) {
 	if err := c.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 		return 0, err
 	}
@@ -63,13 +63,13 @@ func (c *impatient) Read(b []byte) (int, error) {
 }
 
 // Write implements io.Writer.
-func (c *impatient) Write(b []byte) (written int, err error) {
+func (c *timeoutConn) Write(b []byte) (written int, err error) {
 	for written < len(b) && err == nil {
 		if err = c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 			break
 		}
 		var n int
-		n, err = c.Conn.Write(b[written:min(len(b), written+maxWrite)])
+		n, err = c.Conn.Write(b[written:min(len(b), written+maxWriteChunk)])
 		written += n
 	}
 	return written, err

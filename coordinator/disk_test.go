@@ -38,8 +38,8 @@ func TestKept(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &following{rig: newRig(t, 1)}
-			kept := []Kept{{StoredShard: c.kept, Data: onDisk(r.rig)}}
-			r.node.o.Kept = func(int) (k Kept) {
+			kept := []RecoveredShard{{StoredShard: c.kept, Data: onDisk(r.rig)}}
+			r.node.o.RecoverShard = func(int) (k RecoveredShard) {
 				if len(kept) > 0 {
 					k, kept = kept[0], nil
 				}
@@ -60,7 +60,7 @@ func TestKept(t *testing.T) {
 // A shard that goes on with data which is not on the disk after all stays closed.
 func TestKeptIsMissing(t *testing.T) {
 	r := newFollowing(t, theirs)
-	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
+	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
 	r.to(directory.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.is(false, 0, 0)
 }
@@ -68,7 +68,7 @@ func TestKeptIsMissing(t *testing.T) {
 // A node that was given up keeps what it has.
 func TestKeptByWhoWasGivenUp(t *testing.T) {
 	r := newFollowing(t, ours)
-	r.on(0, func(*engine.Engine) { r.node.o.Kept = func(int) Kept { return Kept{} } }) // the shard reads it
+	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
 	r.put()
 	r.next(func(d *directory.Topology) {
 		d.Self, d.Assignments[0] = 0, directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}

@@ -19,11 +19,11 @@ type Driver interface {
 	// Done takes the reply to a call, on the loop. out is valid during the call.
 	Done(ticket uint64, out []byte)
 	// On tells whether this is that loop.
-	On(loop any) bool
+	IsLoop(loop any) bool
 }
 
 // driven is the part of an instance for sagas that a loop drives.
-type driven struct {
+type loopState struct {
 	driver Driver // nil: an actor runs it
 	ticket uint64
 	refs   int // functions that were posted and name the instance, guarded by n.mu
@@ -31,16 +31,16 @@ type driven struct {
 	batchState
 
 	// Memory.
-	ticketed []uint64
-	own      saga.Call
-	args     words.List
-	out      reply.Writer
+	ticketBuf []uint64
+	ownCall   saga.Call
+	args      words.List
+	out       reply.Writer
 }
 
 // Drive is Submit for a call whose saga the caller's event loop drives. Its program must be
 // short. Drive copies the call. post is the call's Post.
 func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func(func())) {
-	c := n.instance(call)
+	c := n.newInstance(call)
 	c.call.Post = post
 	c.n, c.id, c.driver, c.ticket = n, n.env.NewID(call.Now), d, ticket
 	n.launch(c)
@@ -48,62 +48,62 @@ func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func
 
 // launch begins a saga that a loop drives.
 func (n *Coordinators) launch(c *instance) {
-	n.env.Renew(&c.coordinator, c.id, c.call, c)
-	n.enter(c)
-	c.n.base.Began(c.id, c.call, c.tickets())
-	c.Turn(begun{})
+	n.env.ResetCoordinator(&c.coordinator, c.id, c.call, c)
+	n.register(c)
+	c.n.runtime.OnBegin(c.id, c.call, c.tickets())
+	c.Handle(startMsg{})
 }
 
 // tickets returns the tickets of the saga's calls, none if no loop has begun it.
 func (c *instance) tickets() []uint64 {
 	switch {
-	case c.of == nil && c.ticket == 0:
+	case c.queue == nil && c.ticket == 0:
 		return nil
-	case c.of == nil:
-		c.ticketed = append(c.ticketed[:0], c.ticket)
-		return c.ticketed
+	case c.queue == nil:
+		c.ticketBuf = append(c.ticketBuf[:0], c.ticket)
+		return c.ticketBuf
 	}
-	c.ticketed = c.ticketed[:0]
+	c.ticketBuf = c.ticketBuf[:0]
 	for i := range c.members {
-		c.ticketed = append(c.ticketed, c.members[i].ticket)
+		c.ticketBuf = append(c.ticketBuf, c.members[i].ticket)
 	}
-	return c.ticketed
+	return c.ticketBuf
 }
 
 // instance returns an instance with its own copy of a call. Nothing refers to a plan's memory
 // after its end, so an instance for a plan uses that of an earlier one.
-func (n *Coordinators) instance(call *saga.Call) *instance {
-	if !n.env.Plans(call) {
-		return &instance{call: call.Own()}
+func (n *Coordinators) newInstance(call *saga.Call) *instance {
+	if !n.env.UsesPlan(call) {
+		return &instance{call: call.Clone()}
 	}
-	c, _ := n.spare.Get().(*instance)
+	c, _ := n.instancePool.Get().(*instance)
 	if c == nil {
 		c = &instance{}
 	}
-	call.OwnInto(&c.own, &c.args, &c.out)
-	c.call = &c.own
+	call.CloneInto(&c.ownCall, &c.args, &c.out)
+	c.call = &c.ownCall
 	return c
 }
 
 // keptBytes bounds the memory for words, and that for replies, of an instance that is kept.
-const keptBytes = 16 << 10
+const maxPooledBytes = 16 << 10
 
 // retire keeps the memory of an instance that has ended, unless something still refers to it.
-func (n *Coordinators) retire(c *instance) {
+func (n *Coordinators) recycle(c *instance) {
 	n.mu.Lock()
-	offers := c.drop(c.coordinator.InDoubt())
-	named := c.refs > 0
+	offers := c.unregisterLocked(c.coordinator.InDoubt())
+	referenced := c.refs > 0
 	n.mu.Unlock()
 	n.declineOffers(offers)
-	if c.of != nil {
-		c.dismiss(named)
+	if c.queue != nil {
+		c.recycleBatch(referenced)
 		return
 	}
-	if named || c.call != &c.own || c.args.Size() > keptBytes || c.coordinator.Memory() > keptBytes {
+	if referenced || c.call != &c.ownCall || c.args.Size() > maxPooledBytes || c.coordinator.Memory() > maxPooledBytes {
 		return
 	}
 	c.reset()
-	n.spare.Put(c)
+	n.instancePool.Put(c)
 }
 
 // unref ends the reference of a posted function.
@@ -116,8 +116,8 @@ func (c *instance) unref() {
 // reset empties an instance and keeps its memory.
 func (c *instance) reset() {
 	c.args.Reset()
-	*c = instance{coordinator: c.coordinator, driven: driven{
-		args: c.args, out: reply.Writer{Buf: c.out.Buf[:0]}, own: saga.Call{Queue: c.own.Queue[:0]},
+	*c = instance{coordinator: c.coordinator, loopState: loopState{
+		args: c.args, out: reply.Writer{Buf: c.out.Buf[:0]}, ownCall: saga.Call{Queue: c.ownCall.Queue[:0]},
 	}}
 }
 
@@ -125,32 +125,32 @@ func (c *instance) reset() {
 func (n *Coordinators) TakeOn(loop any, a *engine.SagaResponse) {
 	n.mu.Lock()
 	c := n.live[a.Saga]
-	here := c != nil && c.driver != nil && c.driver.On(loop)
+	here := c != nil && c.driver != nil && c.driver.IsLoop(loop)
 	n.mu.Unlock()
 	if here {
-		c.Turn(a)
+		c.Handle(a)
 		return
 	}
-	n.Take(a)
+	n.HandleResponse(a)
 }
 
 // finish gives the driver the reply, on the loop.
-func (c *instance) finish(d Driver, out []byte) {
-	if c.of != nil {
-		c.hand(out)
+func (c *instance) replyToDriver(d Driver, out []byte) {
+	if c.queue != nil {
+		c.distributeReplies(out)
 	} else {
 		d.Done(c.ticket, out)
 	}
 }
 
 // Hurries implements saga.Leaver.
-func (c *instance) Hurries() bool { return c.driver != nil }
+func (c *instance) OnEventLoop() bool { return c.driver != nil }
 
 // Leave implements saga.Leaver: it starts the call anew, with an actor. Calls of a group first run by themselves.
-func (c *instance) Leave() {
-	if c.of != nil {
-		if calls := c.calls.Calls; c.of == &c.g.kinds[scripts] {
-			*c.g.unfit.of(&calls[min(len(c.calls.Ends), len(calls)-1)]) = unfitFor
+func (c *instance) Escalate() {
+	if c.queue != nil {
+		if calls := c.calls.Calls; c.queue == &c.batcher.queues[scriptCalls] {
+			*c.batcher.unbatchable.counter(&calls[min(len(c.calls.Ends), len(calls)-1)]) = unbatchedCalls
 		}
 		c.splitBatch()
 		return
@@ -160,7 +160,7 @@ func (c *instance) Leave() {
 	if done == nil {
 		done = func() { d.Post(func() { d.Done(ticket, call.Out.Buf) }) }
 	}
-	left := &instance{n: c.n, id: c.n.env.NewID(call.Now), call: call, done: done}
-	left.ticket = ticket
-	c.n.start(left, nil)
+	restarted := &instance{n: c.n, id: c.n.env.NewID(call.Now), call: call, done: done}
+	restarted.ticket = ticket
+	c.n.start(restarted, nil)
 }

@@ -19,7 +19,7 @@ type loop struct {
 
 func (*loop) SendRequest(directory.MemberNumber, *engine.SagaRequest) bool { return false }
 func (l *loop) Post(f func())                                              { l.posted <- f }
-func (l *loop) On(any) bool                                                { return false }
+func (l *loop) IsLoop(any) bool                                            { return false }
 func (l *loop) Done(_ uint64, out []byte)                                  { l.out, l.done = append(l.out[:0], out...), true }
 
 // drive runs a call as a saga that this goroutine drives.
@@ -55,7 +55,7 @@ func TestDriven(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
-		if c.Block != nil || !b.node.Env.Hurries(c) {
+		if c.Block != nil || !b.node.Env.LoopSafe(c) {
 			return b.submit(c)
 		}
 		return b.drive(l, c)

@@ -53,19 +53,19 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				}
 			}
 			if c.knows {
-				r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
+				r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
 				p.mu.Lock()
 				p.suspected = true
 				p.mu.Unlock()
 			}
-			now, first := time.Now().UnixMilli(), r.node.Env.Eras.Now()
-			for end := time.Now().Add(patience); r.node.Env.Eras.Now() < first+10; now += beatMillis {
+			now, first := time.Now().UnixMilli(), r.node.Env.Eras.Current()
+			for end := time.Now().Add(patience); r.node.Env.Eras.Current() < first+10; now += tickMillis {
 				if r.sagas.Tick(now); time.Now().After(end) {
-					t.Fatalf("the era is still %d", r.node.Env.Eras.Now())
+					t.Fatalf("the era is still %d", r.node.Env.Eras.Current())
 				}
 				time.Sleep(time.Millisecond / 4)
 			}
-			if eras := &r.node.Env.Eras; c.prepared && !eras.Early(3, eras.Now()) {
+			if eras := &r.node.Env.Eras; c.prepared && !eras.MustWithhold(3, eras.Current()) {
 				t.Error("a node may hear of a later era before it is told to keep the outcome")
 			}
 			if r.sagas.Live() == 0 {
@@ -78,7 +78,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 // vote answers the orders to prepare.
 func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
-		r.sagas.Take(&engine.SagaResponse{
+		r.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
 			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
 		})
@@ -93,8 +93,8 @@ func TestErasWaitUntilKept(t *testing.T) {
 	vote(r, runs)
 	<-done
 	committed := engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
-	r.sagas.Take(&committed)
-	first, keeps := r.node.Env.Eras.Now(), 0
+	r.sagas.HandleResponse(&committed)
+	first, keeps := r.node.Env.Eras.Current(), 0
 	r.ticking()
 	r.until("the order to keep it, again and again", func() bool {
 		for _, o := range p.sent() {
@@ -102,14 +102,14 @@ func TestErasWaitUntilKept(t *testing.T) {
 				keeps++
 			}
 		}
-		return keeps > 5 || r.node.Env.Eras.Now() > first+1
+		return keeps > 5 || r.node.Env.Eras.Current() > first+1
 	})
-	if r.node.Env.Eras.Now() > first+1 {
+	if r.node.Env.Eras.Current() > first+1 {
 		t.Fatal("eras go on")
 	}
 	committed.OutcomeRetained = true
-	r.sagas.Take(&committed)
-	r.until("later eras", func() bool { return r.node.Env.Eras.Now() > first+5 })
+	r.sagas.HandleResponse(&committed)
+	r.until("later eras", func() bool { return r.node.Env.Eras.Current() > first+5 })
 }
 
 // A coordinator without a participant of its own has given up on two that were asked to prepare. One has committed with the other's yes,
@@ -127,7 +127,7 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })
 	p.cutFor(0)
 	p.sent()
-	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
+	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
 	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.RequestResolve {
 		t.Errorf("it is told %+v", told[0])
 	}
@@ -136,11 +136,11 @@ func TestOutcomeInDoubtIsKept(t *testing.T) {
 // Sagas in doubt that the node has no room to remember do not count as ended.
 func TestManyInDoubt(t *testing.T) {
 	r, _ := newPeerRig(t)
-	for i := range maxFailed + 10 {
-		r.sagas.giveUp(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
+	for i := range maxInDoubt + 10 {
+		r.sagas.dropFailed(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
 	}
-	for i := range maxFailed + 10 {
-		if o := r.sagas.orphan(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
+	for i := range maxInDoubt + 10 {
+		if o := r.sagas.orphanRequest(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
 			t.Fatalf("a participant of saga %d is told %d", i, o.Kind)
 		}
 	}

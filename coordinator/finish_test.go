@@ -12,7 +12,7 @@ import (
 func TestFailedFinalStepUndoesTheCall(t *testing.T) {
 	row := command.Spec{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	r := newRig(t, 2, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
-		t.Finish([]saga.Step{
+		t.DoAtPrepare([]saga.Step{
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "list", "x"}), Key: 1},
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "string", "x"}), Key: 1},
 		})
@@ -20,14 +20,14 @@ func TestFailedFinalStepUndoesTheCall(t *testing.T) {
 	}})
 	r.single("SET", "string", "value")
 	for _, call := range []*saga.Call{r.call([]string{"PUSHBOTH"}), r.call([]string{"EXEC"}, []string{"PUSHBOTH"})} {
-		if got := r.submit(call); got != "-"+string(saga.ErrUndone) {
+		if got := r.submit(call); got != "-"+string(saga.ErrRolledBack) {
 			t.Errorf("%s is answered %s", call.Args[0], got)
 		}
 	}
 	r.settle()
 	func() {
 		defer func() {
-			if recover() == nil || !r.runner.Undone() {
+			if recover() == nil || !r.runner.RolledBack() {
 				t.Error("the inline call is not reported as undone")
 			}
 		}()

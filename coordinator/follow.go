@@ -13,16 +13,16 @@ import (
 
 // Kept is the data of a shard that the node's disk has from its last process. Options.Kept returns it once, to the owner
 // of the shard's mailbox, and then nothing.
-type Kept struct {
+type RecoveredShard struct {
 	directory.StoredShard
 	Data *keyspace.Keyspace
-	Past *RecoveredTxns // what sagas have prepared there, nil: the log has none
+	Txns *RecoveredTxns // what sagas have prepared there, nil: the log has none
 }
 
 // Follow takes a directory, opens the shards that are this node's, under their epochs,
 // and closes all others. It returns false, and does nothing, if d is not newer than the
 // last one. Calls must not overlap.
-func (n *Node) Follow(d *directory.Topology) bool {
+func (n *Node) ApplyTopology(d *directory.Topology) bool {
 	before := n.Env.Topology.Load()
 	if !n.Env.Topology.Advance(d) {
 		return false
@@ -33,16 +33,16 @@ func (n *Node) Follow(d *directory.Topology) bool {
 	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
-			primary := elsewhere(assigned.Primary)
+			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // at once, so that no more commands are sent to the shard
-			if n.o.Kept != nil && d.Self == 0 && migrate.Judge(before.Assignments[i], assigned) != migrate.Committed {
+			if n.o.RecoverShard != nil && d.Self == 0 && migrate.OutcomeOf(before.Assignments[i], assigned) != migrate.Committed {
 				continue // the node was given up, and its disk must not forget what it has
 			}
 			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
-			h.Send(shard.Func(func(e *engine.Engine) { n.leave(h, e, primary, handed) }))
+			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed) }))
 		}
 	}
-	handed := n.handedOver(before, d)          // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
+	handed := n.switchoverStates(before, d)    // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
 	for _, f := range d.PreviousIncarnations { // also of a process without shards: it may have promised something
 		if f.Member == d.Self {
 			n.promotedState(d, f.SourceLog)
@@ -54,17 +54,17 @@ func (n *Node) Follow(d *directory.Topology) bool {
 			if !assigned.FromSwitchover() {
 				from = n.promotedState(d, assigned.PromotedFrom)
 			}
-			a := arrival{assigned, first, n.filled, from}
-			h.Send(shard.Func(func(e *engine.Engine) { n.enter(h, e, a) }))
+			a := shardArrival{assigned, first, n.preloaded, from}
+			h.Send(shard.Func(func(e *engine.Engine) { n.openShard(h, e, a) }))
 		}
 	}
-	n.filled = false
+	n.preloaded = false
 	return true
 }
 
 // elsewhere returns the owner as a Handle names it: a shard without an owner is not on
 // this node either.
-func elsewhere(primary directory.MemberNumber) directory.MemberNumber {
+func remotePrimary(primary directory.MemberNumber) directory.MemberNumber {
 	if primary == 0 {
 		return directory.MaxMembers
 	}
@@ -72,11 +72,11 @@ func elsewhere(primary directory.MemberNumber) directory.MemberNumber {
 }
 
 // arrival tells how a shard comes to this node.
-type arrival struct {
+type shardArrival struct {
 	directory.Assignment
-	first    bool            // the node had no shards before, but its disk may have this one's data
-	filled   bool            // it has the data of a file, with which its node has founded the cluster
-	promoted *RecoveredState // of the process that it is taken over from; nil: it is not
+	first     bool            // the node had no shards before, but its disk may have this one's data
+	preloaded bool            // it has the data of a file, with which its node has founded the cluster
+	promoted  *RecoveredState // of the process that it is taken over from; nil: it is not
 }
 
 // enter opens a shard that this node has from now on, with the data that its disk has or a
@@ -87,14 +87,14 @@ type arrival struct {
 //
 // By the time the shard runs this its epoch may be over. Then it does not open: the
 // newest directory's message comes next.
-func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
+func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
 		if a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) {
 			e.AbortImport()
 		}
 		if a.FromSwitchover() {
-			kept := a.promoted.Take(h.Index)
-			kept.drop()
+			recovered := a.promoted.ClaimShard(h.Index)
+			recovered.discard()
 		}
 		return
 	}
@@ -105,22 +105,22 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	if !e.Closed() {
 		e.Close() // it was here before, and has missed what happened since
 	}
-	kept, from := n.takeKept(h.Index), changelog.Retained
+	recovered, from := n.claimRecovered(h.Index), changelog.Retained
 	if a.promoted != nil {
-		kept.drop() // which is out of date
-		kept, from = a.promoted.Take(h.Index), changelog.Promoted
+		recovered.discard() // which is out of date
+		recovered, from = a.promoted.ClaimShard(h.Index), changelog.Promoted
 	}
-	defer kept.Past.Came(h.Index)
-	if kept.Data != nil && !a.Matches(kept.StoredShard) {
-		kept.Data.Close()
-		kept.Data = nil
+	defer recovered.Txns.ShardDone(h.Index)
+	if recovered.Data != nil && !a.Matches(recovered.StoredShard) {
+		recovered.Data.Close()
+		recovered.Data = nil
 	}
-	goesOn := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch // with what the node's last process had
+	resumes := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch // with what the node's last process had
 	switch {
-	case a.filled:
-	case kept.Data != nil:
-		e.Adopt(kept.Data, from, time.Now().UnixMilli())
-		if err := kept.Past.Restore(h.Index, e); err != nil {
+	case a.preloaded:
+	case recovered.Data != nil:
+		e.Adopt(recovered.Data, from, time.Now().UnixMilli())
+		if err := recovered.Txns.RestoreShard(h.Index, e); err != nil {
 			n.System.Logger().Error("what a saga has prepared on a shard does not come back: it stays closed", "shard", h.Index, "error", err)
 			return
 		}
@@ -132,7 +132,7 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 	case a.FromStaleReplica():
 		n.System.Logger().Error("the stale replica does not have this shard, so it restarts empty", "shard", h.Index)
 		fallthrough
-	case !goesOn && (a.SourceMoveID == 0 || a.first):
+	case !resumes && (a.SourceMoveID == 0 || a.first):
 		e.AbortImport()
 		e.EndExport(false)
 	default:
@@ -146,11 +146,11 @@ func (n *Node) enter(h *shard.Handle, e *engine.Engine, a arrival) {
 }
 
 // takeKept returns what the node's disk has of a shard, once.
-func (n *Node) takeKept(shard int) Kept {
-	if n.o.Kept == nil {
-		return Kept{}
+func (n *Node) claimRecovered(shard int) RecoveredShard {
+	if n.o.RecoverShard == nil {
+		return RecoveredShard{}
 	}
-	return n.o.Kept(shard)
+	return n.o.RecoverShard(shard)
 }
 
 // countKeys publishes how many keys a new shard has. If its node is lost before the next
@@ -165,11 +165,11 @@ func countKeys(e *engine.Engine) {
 
 // leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
 // copy. It sets the owner again, as an enter may have run since Follow did.
-func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.MemberNumber, handed bool) {
+func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary directory.MemberNumber, handed bool) {
 	h.SetRemotePrimary(primary)
-	if kept := n.takeKept(h.Index); kept.Data != nil { // which has moved away before the last process ended
-		defer kept.Past.Came(h.Index)
-		kept.Data.Close()
+	if recovered := n.claimRecovered(h.Index); recovered.Data != nil { // which has moved away before the last process ended
+		defer recovered.Txns.ShardDone(h.Index)
+		recovered.Data.Close()
 		if log := e.Changelog(); log != nil {
 			log.Close()
 		}
@@ -178,9 +178,9 @@ func (n *Node) leave(h *shard.Handle, e *engine.Engine, primary directory.Member
 		return
 	}
 	e.Close()
-	if handed && n.o.Parted != nil {
+	if handed && n.o.RetainAsReplica != nil {
 		if ks := e.DetachKeyspace(); ks != nil {
-			n.o.Parted(h.Index, e.Epoch(), ks)
+			n.o.RetainAsReplica(h.Index, e.Epoch(), ks)
 		}
 	}
 	e.EndExport(false)

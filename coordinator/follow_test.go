@@ -37,7 +37,7 @@ func (r *following) next(f func(d *directory.Topology)) {
 	d.Assignments = append([]directory.Assignment(nil), d.Assignments...)
 	f(&d)
 	r.d = d
-	if !r.node.Follow(&d) || r.node.Follow(&d) {
+	if !r.node.ApplyTopology(&d) || r.node.ApplyTopology(&d) {
 		r.t.Error("a directory is new once")
 	}
 }

@@ -33,12 +33,12 @@ func (h *byHand) says(from directory.IncarnationID, a engine.SagaResponse) {
 // ticks lets time pass, and returns how many eras have.
 func (h *byHand) ticks() uint32 {
 	eras := &h.r.node.Env.Eras
-	first := eras.Now()
+	first := eras.Current()
 	for range 10 {
 		h.Tick()
 		eras.Tick()
 	}
-	return eras.Now() - first
+	return eras.Current() - first
 }
 
 // change makes the rig's node follow a changed directory.
@@ -46,7 +46,7 @@ func (r *rig) change(f func(*directory.Topology)) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	f(&d)
-	r.node.Follow(&d)
+	r.node.ApplyTopology(&d)
 }
 
 // preparedThree returns a saga that has asked three other nodes to prepare.
@@ -99,12 +99,12 @@ func TestDebtIsToTheHeir(t *testing.T) {
 	}
 	p.cutFor(0)
 	p.sent()
-	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Now()})
+	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Current()})
 	if len(p.sent()) > 0 {
 		t.Error("it gets an order that makes it forget what 3 will ask for")
 	}
 	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
-	if eras := &h.r.node.Env.Eras; eras.Early(5, eras.Now()) || eras.Early(2, eras.Now()) {
+	if eras := &h.r.node.Env.Eras; eras.MustWithhold(5, eras.Current()) || eras.MustWithhold(2, eras.Current()) {
 		t.Error("the debt is not paid")
 	}
 }
@@ -136,7 +136,7 @@ func TestGivenUpWhileCommitting(t *testing.T) {
 // A member that is down may be alive even if it has neither a disk nor a replica, and may ask for an outcome later.
 func TestOutcomesAreKeptForAMemberThatIsDown(t *testing.T) {
 	r, _ := newPeerRig(t)
-	if !(host{r.sagas, 0}).Missing() {
+	if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
 		t.Error("outcomes may be forgotten while a member is down")
 	}
 }

@@ -15,28 +15,28 @@ import (
 // way, and runs them as one saga, a group. So messages, locks and the decision cost as much
 // as for one call (group commit). It belongs to the loop's goroutine.
 type Batcher struct {
-	n     *Coordinators
-	kinds [kinds]batchQueue
-	last  uint64 // the hash of the last call of a command that can be repeated
-	unfit unfit
+	n           *Coordinators
+	queues      [numBatchKinds]batchQueue
+	lastHash    uint64 // the hash of the last call of a command that can be repeated
+	unbatchable unbatchableScripts
 	// queued counts the groups of repeats under way by the hash of their words.
-	queued map[uint64]int
-	spare  []*instance
-	shards shardAvailability
+	runningRepeats map[uint64]int
+	free           []*instance
+	shards         shardAvailability
 }
 
 // kind is a kind of groups. Calls that only read share their keys' locks and take less time than others.
-type kind uint8
+type batchKind uint8
 
 const (
-	reads     kind = iota // of calls with plans that only read
-	writes                // of others with plans
-	looks                 // of calls with programs that only read
-	changes               // of others with programs, none of which uses a key that another one writes
-	repeats               // of calls with the same words
-	scripts               // of scripts that need only the keys that they declare
-	kinds                 // how many there are
-	unbatched = kinds
+	planReads     batchKind = iota // of calls with plans that only read
+	planWrites                     // of others with plans
+	programReads                   // of calls with programs that only read
+	programWrites                  // of others with programs, none of which uses a key that another one writes
+	repeatedCalls                  // of calls with the same words
+	scriptCalls                    // of scripts that need only the keys that they declare
+	numBatchKinds                  // how many there are
+	unbatched     = numBatchKinds
 )
 
 const (
@@ -57,102 +57,102 @@ const (
 )
 
 // member is who waits for the reply to a call of a group.
-type member struct {
+type batchMember struct {
 	driver Driver
 	ticket uint64
 }
 
 // group is the part of an instance for a group of calls.
 type batchState struct {
-	of       *batchQueue // nil: the saga is one call's
-	g        *Batcher
-	members  []member
-	calls    saga.Batch
-	keys     usedKeys // of changes
-	declared int      // keys of scripts
-	hash     uint64   // of the words of repeats
+	queue        *batchQueue // nil: the saga is one call's
+	batcher      *Batcher
+	members      []batchMember
+	calls        saga.Batch
+	keys         usedKeys // of changes
+	declaredKeys int      // keys of scripts
+	hash         uint64   // of the words of repeats
 }
 
 // NewGrouper returns the grouper of an event loop.
 func (n *Coordinators) NewBatcher() *Batcher {
-	return &Batcher{n: n, queued: map[uint64]int{}}
+	return &Batcher{n: n, runningRepeats: map[uint64]int{}}
 }
 
 // Add is Coordinators.Drive for a call that can run in a group, which Begin begins. It
 // returns false, and does nothing, if the call is to run by itself.
 func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
-	k := g.kind(call)
-	if k == unbatched || size(call) > maxBatchedCallBytes || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
+	k := g.kindOf(call)
+	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
 		return false
 	}
-	of := &g.kinds[k]
-	if c := of.next; c != nil && !c.fits(k, call) {
-		of.full, of.next = append(of.full, c), nil
+	queue := &g.queues[k]
+	if c := queue.collecting; c != nil && !c.fits(k, call) {
+		queue.full, queue.collecting = append(queue.full, c), nil
 	}
-	if of.next == nil {
-		of.next = g.collect(k, call)
+	if queue.collecting == nil {
+		queue.collecting = g.newBatch(k, call)
 	}
-	of.next.join(k, member{d, ticket}, call)
+	queue.collecting.addCall(k, batchMember{d, ticket}, call)
 	return true
 }
 
 // collect returns a new group, which a call will join.
-func (g *Batcher) collect(k kind, call *saga.Call) *instance {
-	c := g.instance(&g.kinds[k])
+func (g *Batcher) newBatch(k batchKind, call *saga.Call) *instance {
+	c := g.newInstance(&g.queues[k])
 	c.out.Proto = call.Out.Proto
-	c.own = c.calls.Begin(g.n.env, call.DB, call.Now, &c.out)
+	c.ownCall = c.calls.Reset(g.n.env, call.DB, call.Now, &c.out)
 	switch k {
-	case looks, changes:
+	case programReads, programWrites:
 		c.calls.SetInterleaved()
-	case repeats:
-		c.calls.Repeat(g.n.env, &c.own)
-		c.hash = hashOf(call)
-	case scripts:
-		c.calls.RunScripts(g.n.env, &c.own)
+	case repeatedCalls:
+		c.calls.SetRepeated(g.n.env, &c.ownCall)
+		c.hash = hashArgs(call)
+	case scriptCalls:
+		c.calls.SetScripts(g.n.env, &c.ownCall)
 	}
-	c.call = &c.own
+	c.call = &c.ownCall
 	return c
 }
 
 // kind returns the kind of groups that the call may be in.
-func (g *Batcher) kind(call *saga.Call) kind {
-	if ok, only := g.n.env.CanBatch(call); ok {
-		if only {
-			return reads
+func (g *Batcher) kindOf(call *saga.Call) batchKind {
+	if ok, readOnly := g.n.env.CanBatch(call); ok {
+		if readOnly {
+			return planReads
 		}
-		return writes
+		return planWrites
 	}
 	if g.n.env.ScriptKeys(call) > 0 {
-		if left := g.unfit.of(call); *left > 0 {
+		if left := g.unbatchable.counter(call); *left > 0 {
 			*left--
 			return unbatched
 		}
 		if g.n.env.Monitored.Load() { // which would show a script twice if its group fell apart
 			return unbatched
 		}
-		return scripts
+		return scriptCalls
 	}
-	if g.n.env.Repeats(call) {
-		h := hashOf(call)
-		again := h == g.last
-		if g.last = h; again {
-			return repeats
+	if g.n.env.CanRepeat(call) {
+		h := hashArgs(call)
+		repeated := h == g.lastHash
+		if g.lastHash = h; repeated {
+			return repeatedCalls
 		}
 	}
-	switch ok, only := g.n.env.CanInterleave(call); {
+	switch ok, readOnly := g.n.env.CanInterleave(call); {
 	case !ok:
 		return unbatched
-	case only:
-		return looks
+	case readOnly:
+		return programReads
 	}
-	return changes
+	return programWrites
 }
 
-var groupSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
-func hashOf(call *saga.Call) uint64 {
+func hashArgs(call *saga.Call) uint64 {
 	var h maphash.Hash
-	h.SetSeed(groupSeed)
+	h.SetSeed(hashSeed)
 	for _, w := range call.Args {
 		h.Write(w)
 		h.WriteByte(0)
@@ -173,13 +173,13 @@ func (u usedKeys) add(call *saga.Call) usedKeys {
 	var scratch [8]command.KeyPos
 	keys, _ := command.Keys(call.Cmd, call.Args, scratch[:0]) // with an error the call replies with that, and uses none
 	for _, k := range keys {
-		u = append(u, usedKey{maphash.Bytes(groupSeed, call.Args[k.Pos]), k.Access&command.RO == 0})
+		u = append(u, usedKey{maphash.Bytes(hashSeed, call.Args[k.Pos]), k.Access&command.RO == 0})
 	}
 	return u
 }
 
 // admits tells whether a call uses no key that the others write, and writes none that they use.
-func (u usedKeys) admits(call *saga.Call) bool {
+func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	var scratch [8]usedKey
 	for _, k := range usedKeys(scratch[:0]).add(call) {
 		if slices.ContainsFunc(u, func(o usedKey) bool { return o.hash == k.hash && (o.writes || k.writes) }) {
@@ -190,28 +190,28 @@ func (u usedKeys) admits(call *saga.Call) bool {
 }
 
 // repeats tells whether the call has the same words as those of the group.
-func (c *instance) repeats(call *saga.Call) bool {
+func (c *instance) hasSameArgs(call *saga.Call) bool {
 	first := &c.calls.Calls[0]
 	return first.Cmd == call.Cmd && slices.EqualFunc(first.Args[1:], call.Args[1:], bytes.Equal)
 }
 
 // fits tells whether a group of this kind has room for the call.
-func (c *instance) fits(k kind, call *saga.Call) bool {
+func (c *instance) fits(k batchKind, call *saga.Call) bool {
 	switch {
-	case len(c.members) >= c.of.most, c.args.Size() >= maxBatchBytes, c.own.DB != call.DB, c.out.Proto != call.Out.Proto:
+	case len(c.members) >= c.queue.maxCalls, c.args.Size() >= maxBatchBytes, c.ownCall.DB != call.DB, c.out.Proto != call.Out.Proto:
 		return false
-	case k == changes:
-		return c.keys.admits(call)
-	case k == repeats:
-		return c.repeats(call)
-	case k == scripts:
-		return c.declared < maxScriptKeys && c.args.Size() < maxScriptBytes
+	case k == programWrites:
+		return c.keys.compatibleWith(call)
+	case k == repeatedCalls:
+		return c.hasSameArgs(call)
+	case k == scriptCalls:
+		return c.declaredKeys < maxScriptKeys && c.args.Size() < maxScriptBytes
 	}
 	return true
 }
 
 // size returns how many bytes the words of a call have.
-func size(call *saga.Call) (n int) {
+func argBytes(call *saga.Call) (n int) {
 	for _, w := range call.Args {
 		n += len(w)
 	}
@@ -224,12 +224,12 @@ func size(call *saga.Call) (n int) {
 }
 
 // join adds a copy of the call to a group of this kind.
-func (c *instance) join(k kind, m member, call *saga.Call) {
+func (c *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
 	switch c.members = append(c.members, m); k {
-	case changes:
+	case programWrites:
 		c.keys = c.keys.add(call)
-	case scripts:
-		c.declared += c.n.env.ScriptKeys(call)
+	case scriptCalls:
+		c.declaredKeys += c.n.env.ScriptKeys(call)
 	}
 	n := len(c.calls.Calls)
 	if n < cap(c.calls.Calls) {
@@ -237,44 +237,44 @@ func (c *instance) join(k kind, m member, call *saga.Call) {
 	} else {
 		c.calls.Calls = append(c.calls.Calls, saga.Call{})
 	}
-	call.OwnInto(&c.calls.Calls[n], &c.args, &c.out) // which is empty, and all have the same protocol
+	call.CloneInto(&c.calls.Calls[n], &c.args, &c.out) // which is empty, and all have the same protocol
 }
 
-func (g *Batcher) instance(of *batchQueue) *instance {
+func (g *Batcher) newInstance(queue *batchQueue) *instance {
 	var c *instance
-	if n := len(g.spare); n > 0 {
-		c, g.spare = g.spare[n-1], g.spare[:n-1]
+	if n := len(g.free); n > 0 {
+		c, g.free = g.free[n-1], g.free[:n-1]
 	} else {
 		c = &instance{}
 	}
-	c.n, c.of, c.g = g.n, of, g
+	c.n, c.queue, c.batcher = g.n, queue, g
 	return c
 }
 
 // hand gives each member its reply.
-func (c *instance) hand(out []byte) {
+func (c *instance) distributeReplies(out []byte) {
 	if c.coordinator.Failed() || reply.Is(out, errUnknown) {
-		c.apart(out)
+		c.failBatch(out)
 		return
 	}
 	from := 0
 	for i, m := range c.members {
 		to := c.calls.Ends[i]
-		if to == saga.Apart {
+		if to == saga.RunSeparately {
 			c.driveMember(i)
 			continue
 		}
 		m.driver.Done(m.ticket, out[from:to:to])
 		from = to
 	}
-	c.of.most = max(1, min(2*c.of.most, maxBatchCalls, maxBatchBytes*len(c.members)/max(1, len(out))))
+	c.queue.maxCalls = max(1, min(2*c.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(c.members)/max(1, len(out))))
 }
 
 // apart ends a group whose saga has failed. If nothing was done, each call runs again by
 // itself, as another one may have caused the failure. Else all members get the error. They
 // also do if the node may not serve any more, as it must begin nothing then.
-func (c *instance) apart(out []byte) {
-	if saga.Undone(out) && !c.fenced {
+func (c *instance) failBatch(out []byte) {
+	if saga.HadNoEffect(out) && !c.fenced {
 		c.splitBatch()
 		return
 	}
@@ -285,12 +285,12 @@ func (c *instance) apart(out []byte) {
 
 // scatter makes each call of a group run by itself.
 func (c *instance) splitBatch() {
-	inOrder := c.of == &c.g.kinds[repeats] || c.of == &c.g.kinds[scripts]
+	inOrder := c.queue == &c.batcher.queues[repeatedCalls] || c.queue == &c.batcher.queues[scriptCalls]
 	for i, m := range c.members {
 		switch {
 		case !inOrder:
 			c.driveMember(i)
-		case !slices.ContainsFunc(c.members[:i], func(before member) bool { return before.driver == m.driver }):
+		case !slices.ContainsFunc(c.members[:i], func(before batchMember) bool { return before.driver == m.driver }):
 			c.pin()
 			c.driveSequentially(i)
 		}
@@ -312,21 +312,21 @@ func (c *instance) driveMember(i int) {
 }
 
 // dismiss keeps the memory of a group that has ended.
-func (c *instance) dismiss(named bool) {
-	c.of.running = slices.DeleteFunc(c.of.running, func(o *instance) bool { return o == c })
-	if queued := c.g.queued; c.of == &c.g.kinds[repeats] {
+func (c *instance) recycleBatch(referenced bool) {
+	c.queue.running = slices.DeleteFunc(c.queue.running, func(o *instance) bool { return o == c })
+	if queued := c.batcher.runningRepeats; c.queue == &c.batcher.queues[repeatedCalls] {
 		if queued[c.hash]--; queued[c.hash] == 0 {
 			delete(queued, c.hash)
 		}
 	}
 	memory := c.coordinator.Memory() + c.calls.Memory() + c.args.Size()
-	if named || len(c.g.spare) >= maxPooledBatches || memory > maxPooledBatchBytes {
+	if referenced || len(c.batcher.free) >= maxPooledBatches || memory > maxPooledBatchBytes {
 		return
 	}
 	clear(c.members)
 	c.calls.Release()
-	g, members, calls := c.g, c.members[:0], c.calls
+	g, members, calls := c.batcher, c.members[:0], c.calls
 	c.reset()
 	c.members, c.calls = members, calls
-	g.spare = append(g.spare, c)
+	g.free = append(g.free, c)
 }

@@ -17,16 +17,16 @@ func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
 	d.Members[2].State = directory.Up
-	r.node.Follow(&d)
+	r.node.ApplyTopology(&d)
 	l := &loop{posted: make(chan func(), 1024)}
 	g := r.sagas.NewBatcher()
-	g.kinds[reads].most = 2
+	g.queues[planReads].maxCalls = 2
 	for ticket := range uint64(2) {
 		if !g.Add(l, ticket, r.call([]string{"MGET", r.nameAt(here), r.nameAt(there)})) {
 			t.Fatal("the call is to be by itself")
 		}
 	}
-	g.Begin(r.now)
+	g.StartReady(r.now)
 	if said := p.take(); !slices.Equal(said, []string{"order 0 to node 2"}) {
 		t.Fatalf("said %q", said)
 	}
@@ -43,7 +43,7 @@ func (l *loop) turn() {
 // A group that fails for another's sake is carried out call by call.
 func TestGroupFailsApart(t *testing.T) {
 	r, p, l := newGroupRig(t)
-	r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
+	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
 	l.turn()
 	orders := slices.DeleteFunc(p.orders[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
 	if l.done || len(orders) != 2 || len(orders[0].Work[0].Steps) != 1 || len(orders[1].Work[0].Steps) != 1 {
@@ -56,7 +56,7 @@ func TestFencedGroupEnds(t *testing.T) {
 	r, p, l := newGroupRig(t)
 	r.sagas.Fence()
 	l.turn()
-	if !l.done || !saga.Undone(l.out) {
+	if !l.done || !saga.HadNoEffect(l.out) {
 		t.Errorf("replied %q", l.out)
 	}
 	if said := p.take(); !slices.Equal(said, []string{"order 2 to node 2"}) {
@@ -80,7 +80,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[down] = directory.Assignment{Primary: 2, Epoch: 2}
-	if r.node.Follow(&d); !batched(down) {
+	if r.node.ApplyTopology(&d); !batched(down) {
 		t.Error("a call is not batched after its shard has failed over")
 	}
 }

@@ -22,7 +22,7 @@ type shardAvailability struct {
 // allows reports whether all shards that a call needs are available, as far as this node knows.
 func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
 	if d := n.env.Topology.Load(); d != a.topo {
-		a.follow(d)
+		a.update(d)
 	}
 	if !slices.ContainsFunc(a.primaries, n.unavailable) {
 		return true
@@ -38,7 +38,7 @@ func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
 	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(n, w.Key) })
 }
 
-func (a *shardAvailability) follow(d *directory.Topology) {
+func (a *shardAvailability) update(d *directory.Topology) {
 	a.topo, a.primaries = d, a.primaries[:0]
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -66,5 +66,5 @@ func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
 
 // unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
 func (n *Coordinators) unavailable(m *directory.Member) bool {
-	return m.State == directory.Down || n.peers != nil && (n.peers.Suspected(m.Number) || cutOff(n.peers, m.Number))
+	return m.State == directory.Down || n.peers != nil && (n.peers.Suspected(m.Number) || partitioned(n.peers, m.Number))
 }

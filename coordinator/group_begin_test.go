@@ -19,7 +19,7 @@ type stuckLoop struct {
 func newStuckLoop(t *testing.T) *stuckLoop {
 	r := newRig(t, 5)
 	l := &stuckLoop{company: newCompany(), r: r, g: r.sagas.NewBatcher()}
-	l.g.kinds[writes].most = maxBatchCalls
+	l.g.queues[planWrites].maxCalls = maxBatchCalls
 	l.task(engine.TaskRun)
 	t.Cleanup(func() {
 		l.task(engine.TaskAbort)
@@ -43,12 +43,12 @@ func (l *stuckLoop) turn(calls int, key string, millis int64) bool {
 		l.g.Add(l.company, l.tickets, l.r.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
 	}
 	l.r.now += millis
-	l.g.Begin(l.r.now)
-	return !l.g.Waits()
+	l.g.StartReady(l.r.now)
+	return !l.g.Pending()
 }
 
 func TestGroupBeginsAtOnceUnderLightLoad(t *testing.T) {
-	if l := newStuckLoop(t); !l.turn(fewCalls, "held", 0) || !l.turn(1, "free", 0) {
+	if l := newStuckLoop(t); !l.turn(lightLoadCalls, "held", 0) || !l.turn(1, "free", 0) {
 		t.Error("a call waits for a few others")
 	}
 }
@@ -63,13 +63,13 @@ func TestGroupCollectsUnderLoad(t *testing.T) {
 // TestGroupsAreNotHeldBackForLong: neither full groups nor the one that collects wait long for those that are stuck.
 func TestGroupsAreNotHeldBackForLong(t *testing.T) {
 	l := newStuckLoop(t)
-	if l.turn(5*maxBatchCalls, "held", 0); len(l.g.kinds[writes].running) != maxRunning {
-		t.Fatalf("%d full groups are under way", len(l.g.kinds[writes].running))
+	if l.turn(5*maxBatchCalls, "held", 0); len(l.g.queues[planWrites].running) != maxRunningBatches {
+		t.Fatalf("%d full groups are under way", len(l.g.queues[planWrites].running))
 	}
-	if l.turn(1, "free", MaxBatchDelayMillis-1); len(l.g.kinds[writes].running) != maxRunning {
+	if l.turn(1, "free", MaxBatchDelayMillis-1); len(l.g.queues[planWrites].running) != maxRunningBatches {
 		t.Fatal("a further group has begun early")
 	}
-	if l.turn(0, "", 1); len(l.g.kinds[writes].full) > 0 {
+	if l.turn(0, "", 1); len(l.g.queues[planWrites].full) > 0 {
 		t.Error("full groups are still held back")
 	}
 	if !l.turn(0, "", MaxBatchDelayMillis) {

@@ -24,7 +24,7 @@ func newCompany() *company {
 
 func (*company) SendRequest(directory.MemberNumber, *engine.SagaRequest) bool { return false }
 func (c *company) Post(f func())                                              { c.posted <- f }
-func (*company) On(any) bool                                                  { return false }
+func (*company) IsLoop(any) bool                                              { return false }
 func (c *company) Done(ticket uint64, out []byte)                             { c.out[ticket] += string(out) }
 
 // await lets the loop run until so many replies are there.
@@ -32,7 +32,7 @@ func (c *company) await(r *rig, g *Batcher, n int) {
 	t := r.t
 	t.Helper()
 	for deadline := time.After(patience); len(c.out) < n; {
-		if g.Begin(r.now); len(c.out) >= n {
+		if g.StartReady(r.now); len(c.out) >= n {
 			return
 		}
 		select {
@@ -66,7 +66,7 @@ func TestGrouped(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	g, grouped := b.sagas.NewBatcher(), 0
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
-		if g.kind(c) == unbatched || !b.node.Env.Hurries(c) {
+		if g.kindOf(c) == unbatched || !b.node.Env.LoopSafe(c) {
 			return b.submit(c)
 		}
 		grouped++
@@ -88,7 +88,7 @@ var together = [][]string{
 func TestGroup(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	g := b.sagas.NewBatcher()
-	g.kinds[reads].most, g.kinds[writes].most = maxBatchCalls, maxBatchCalls
+	g.queues[planReads].maxCalls, g.queues[planWrites].maxCalls = maxBatchCalls, maxBatchCalls
 	for _, lines := range together {
 		var wanted []string
 		var calls []*saga.Call
@@ -128,7 +128,7 @@ func TestGroupsOfOneKind(t *testing.T) {
 	if g.Add(c, 9, large) || g.Add(c, 9, r.call(fields("SORT a"))) {
 		t.Error("calls were grouped that must be by themselves")
 	}
-	g.kinds[reads].most = 2
+	g.queues[planReads].maxCalls = 2
 	for i, call := range []*saga.Call{r.call(fields("MGET a b")), other, resp3, r.call(fields("MGET b")), r.call(fields("MGET a")), r.call(fields("MGET b a"))} {
 		g.Add(c, uint64(i), call)
 	}
@@ -139,7 +139,7 @@ func TestGroupsOfOneKind(t *testing.T) {
 		}
 	}
 	r.drain(c.posted)
-	if running := g.kinds[reads].running; len(running) != 0 {
+	if running := g.queues[planReads].running; len(running) != 0 {
 		t.Errorf("%d groups run", len(running))
 	}
 }
@@ -161,9 +161,9 @@ func TestGroupFallsApart(t *testing.T) {
 	r.on(at, func(e *engine.Engine) { e.KS.Events = tripwire{} })
 	r.now += 20
 	g := r.sagas.NewBatcher()
-	g.kinds[writes].most = maxBatchCalls
+	g.queues[planWrites].maxCalls = maxBatchCalls
 	got := r.group(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}), r.call(fields("DEL a nosuch")))
-	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrUndone) || got[2] != ":1" {
+	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrRolledBack) || got[2] != ":1" {
 		t.Errorf("replies %q", got)
 	}
 	if got := r.submit(r.call(fields("MGET a b c"))); got != "*3 $-1 $1 2 $-1" {
@@ -177,8 +177,8 @@ func TestGroupIsRefused(t *testing.T) {
 	g, c := r.sagas.NewBatcher(), newCompany()
 	g.Add(c, 1, r.call(fields("MGET a b")))
 	g.Add(c, 2, r.call(fields("MSET a 1 b 2")))
-	g.Refuse(saga.ErrDown)
-	if want := "-" + string(saga.ErrDown) + "\r\n"; c.out[1] != want || c.out[2] != want || g.Waits() {
+	g.Reject(saga.ErrDown)
+	if want := "-" + string(saga.ErrDown) + "\r\n"; c.out[1] != want || c.out[2] != want || g.Pending() {
 		t.Errorf("replies %v", c.out)
 	}
 }
@@ -196,7 +196,7 @@ func TestGroupTakesLong(t *testing.T) {
 	r := newRig(t, 5)
 	r.submit(r.call([]string{"MSET", "large", strings.Repeat("0123456789", 200_000)}))
 	g := r.sagas.NewBatcher()
-	g.kinds[looks].most = maxBatchCalls
+	g.queues[programReads].maxCalls = maxBatchCalls
 	one := r.submit(r.call(fields("DUMP large")))
 	for i, got := range r.group(g, r.call(fields("DUMP large")), r.call(fields("DUMP large"))) {
 		if got != one {
@@ -218,7 +218,7 @@ func TestRepeated(t *testing.T) {
 				fields("RPUSH long 1 2 3 4 5 6 7 8 9"), fields("SADD s1 1 2"), fields("SADD s2 2 3")))
 		}
 		g := b.sagas.NewBatcher()
-		g.kinds[repeats].most, g.kinds[looks].most = maxBatchCalls, maxBatchCalls
+		g.queues[repeatedCalls].maxCalls, g.queues[programReads].maxCalls = maxBatchCalls, maxBatchCalls
 		var wanted []string
 		var calls []*saga.Call
 		for range 5 {
@@ -253,12 +253,12 @@ func TestRepeatedInTurn(t *testing.T) {
 	r.on(at, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
 	r.now += 20
 	g := r.sagas.NewBatcher()
-	g.kinds[repeats].most = maxBatchCalls
+	g.queues[repeatedCalls].maxCalls = maxBatchCalls
 	var calls []*saga.Call
 	for range 8 {
 		calls = append(calls, r.call(fields("LMOVE l gone LEFT RIGHT")))
 	}
-	g.last = hashOf(calls[0]) // so that the first one is in the group, too
+	g.lastHash = hashArgs(calls[0]) // so that the first one is in the group, too
 	if got := r.group(g, calls...); !slices.Equal(got, strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
 		t.Errorf("replies %q", got)
 	}

@@ -10,125 +10,125 @@ import (
 // instance is one saga at its coordinator's node: the state machine, and the actor or the event
 // loop that runs it. It takes one message at a time.
 type instance struct {
-	n           *Coordinators
-	id          engine.SagaID
-	call        *saga.Call
-	coordinator saga.Coordinator
-	done        func()            // called at the end; nil: the driver takes the reply
-	tell        func(message any) // to the actor that runs it, nil: there is none; guarded by n.mu
-	early       []any             // messages that came before tell was set, guarded by n.mu
-	beats       int               // ticks of the node since the saga began, guarded by n.mu
-	crashes     int
-	fenced      bool // its node may not serve any more
-	blocked     *saga.Blocked
-	offers      []*engine.SagaResponse // further keys that its waiter was given while it ran, guarded by n.mu
+	n             *Coordinators
+	id            engine.SagaID
+	call          *saga.Call
+	coordinator   saga.Coordinator
+	done          func()            // called at the end; nil: the driver takes the reply
+	sendToActor   func(message any) // to the actor that runs it, nil: there is none; guarded by n.mu
+	earlyMessages []any             // messages that came before tell was set, guarded by n.mu
+	ticks         int               // ticks of the node since the saga began, guarded by n.mu
+	panics        int
+	fenced        bool // its node may not serve any more
+	blocked       *saga.Blocked
+	offers        []*engine.SagaResponse // further keys that its waiter was given while it ran, guarded by n.mu
 
-	driven
+	loopState
 }
 
 // Messages to an instance, besides *engine.Answer.
 type (
-	begun  struct{}
-	posted struct{} // a posted function has run
-	tick   struct{}
-	fenced struct{} // the node may not serve its shards any more
-	failed struct{} // the coordinator has panicked at the last message
+	startMsg    struct{}
+	postedMsg   struct{} // a posted function has run
+	tickMsg     struct{}
+	fencedMsg   struct{} // the node may not serve its shards any more
+	panickedMsg struct{} // the coordinator has panicked at the last message
 )
 
 // Ended implements Saga.
 func (c *instance) Ended() bool { return c.coordinator.Ended() }
 
 // Run implements Saga.
-func (c *instance) Run(tell func(message any)) {
+func (c *instance) Start(send func(message any)) {
 	c.n.mu.Lock()
-	c.tell = tell
-	early := c.early
-	c.early = nil
+	c.sendToActor = send
+	early := c.earlyMessages
+	c.earlyMessages = nil
 	c.n.mu.Unlock()
-	c.Turn(begun{})
+	c.Handle(startMsg{})
 	for _, m := range early {
-		tell(m)
+		send(m)
 	}
 }
 
 // pass sends a message to the actor or the loop that runs the saga. The caller holds n.mu.
-func (c *instance) pass(message any) {
+func (c *instance) enqueue(message any) {
 	switch {
 	case c.driver != nil:
 		c.refs++
 		c.driver.Post(func() {
 			c.unref()
-			c.Turn(message)
+			c.Handle(message)
 		})
-	case c.tell != nil:
-		c.tell(message)
+	case c.sendToActor != nil:
+		c.sendToActor(message)
 	default:
-		c.early = append(c.early, message)
+		c.earlyMessages = append(c.earlyMessages, message)
 	}
 }
 
 // Turn implements Saga: it gives the coordinator a message. After a panic it tells the
 // coordinator so, which then aborts the saga unless that is committed.
-func (c *instance) Turn(message any) {
+func (c *instance) Handle(message any) {
 	m := &c.coordinator
 	if m.Ended() {
 		return // before this message came
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			c.n.base.Panicked(c.id, p)
-			c.crashed()
+			c.n.runtime.OnPanic(c.id, p)
+			c.handlePanic()
 		}
 	}()
 	switch message := message.(type) {
-	case begun:
+	case startMsg:
 		m.Start()
 	case *engine.SagaResponse:
 		m.HandleResponse(message)
-	case posted:
-		m.Posted()
-	case tick:
-		if m.Tick(); m.Answered() && !m.Ended() {
+	case postedMsg:
+		m.PostDone()
+	case tickMsg:
+		if m.Tick(); m.Replied() && !m.Ended() {
 			c.declineOffersEarly()
 		}
-	case fenced:
+	case fencedMsg:
 		c.fenced = true
 		m.Fence()
-	case failed:
+	case panickedMsg:
 		m.Fail()
 	}
-	c.settle()
+	c.cleanUpIfEnded()
 }
 
 // settle is called after each message. It makes the node forget a saga that has ended.
-func (c *instance) settle() {
+func (c *instance) cleanUpIfEnded() {
 	switch {
 	case c.Ended() && c.driver != nil:
-		c.n.retire(c)
+		c.n.recycle(c)
 	case c.Ended():
-		c.forget()
+		c.unregister()
 	}
 }
 
 // maxCrashes is at which panic a coordinator is given up.
-const maxCrashes = 3
+const maxPanics = 3
 
 // errUnknown answers a call whose coordinator was given up.
 const errUnknown reply.Error = "ERR internal error: the outcome of the command is unknown"
 
-func (c *instance) crashed() {
+func (c *instance) handlePanic() {
 	if c.Ended() {
-		c.settle()
+		c.cleanUpIfEnded()
 		return
 	}
-	if c.crashes++; c.crashes < maxCrashes {
-		c.Turn(failed{})
+	if c.panics++; c.panics < maxPanics {
+		c.Handle(panickedMsg{})
 		return
 	}
-	c.n.giveUp(c)
+	c.n.dropFailed(c)
 	c.coordinator.RetainOutcome()
 	c.coordinator.Abandon()
-	if !c.coordinator.Answered() {
+	if !c.coordinator.Replied() {
 		out := reply.Writer{Proto: c.call.Out.Proto}
 		out.Error(errUnknown)
 		c.Reply(&out, nil)
@@ -144,7 +144,7 @@ func (c *instance) SendRequest(to directory.MemberNumber, p directory.Incarnatio
 func (c *instance) Post(f func()) {
 	c.call.Post(func() {
 		defer func() { // also if f panics, as others wait for the keys
-			c.n.send(c.id, posted{})
+			c.n.deliver(c.id, postedMsg{})
 		}()
 		f()
 	})
@@ -156,7 +156,7 @@ func (c *instance) Blocked(b *saga.Blocked) { c.blocked = b }
 // Reply implements saga.Port.
 func (c *instance) Reply(out *reply.Writer, deferred []func()) {
 	if c.done == nil && len(deferred) == 0 {
-		c.finish(c.driver, out.Buf)
+		c.replyToDriver(c.driver, out.Buf)
 		return
 	}
 	if b := c.blocked; b == nil {

@@ -14,7 +14,7 @@ func TestScriptOfLongCommandsMovesOn(t *testing.T) {
 	runs := 0
 	r := newRig(t, 2, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
 		runs++
-		t.Env().Running.Tick(t.Now, 0)
+		t.Env().ScriptTracker.Tick(t.Now, 0)
 		t.Out.OK()
 	}})
 	short := r.call([]string{"EVAL", "redis.call('incr', 'n') return redis.call('long')", "0"})

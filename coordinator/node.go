@@ -26,11 +26,11 @@ type Node struct {
 	Table  *command.Table
 	Env    *saga.Env
 
-	o        Options
-	handlers []engine.Handler
-	coldKeys int64
-	promoted map[directory.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
-	filled   bool                                        // the shards have data of a file, and no directory of a cluster was followed yet
+	o         Options
+	handlers  []engine.Handler
+	coldKeys  int64
+	promoted  map[directory.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
+	preloaded bool                                        // the shards have data of a file, and no directory of a cluster was followed yet
 }
 
 // Options make a Node.
@@ -52,16 +52,16 @@ type Options struct {
 	// Log takes what the shards change, nil: nobody needs it. If it is asleep, see WakeLog.
 	Log *changelog.Log
 	// Tracking is what shards tell clients of copies with, nil: no client has any.
-	Tracking *engine.Tracking
-	Kept     func(shard int) Kept // see there, nil: there is no disk
+	Tracking     *engine.Tracking
+	RecoverShard func(shard int) RecoveredShard // see there, nil: there is no disk
 	// TakeOver returns what this node's copy of another node's log has, whose process has ended, and brings back the participants
 	// of its sagas. It is called once for a process; nil: there are no copies.
 	Promote func(directory.IncarnationID) *RecoveredState
 	// HandedOver returns copies of these shards, which a process of another node has handed over to this one, and whose log
 	// this one has a copy of; nil: there are no copies.
-	HandedOver func(of directory.IncarnationID, shards []int) map[int]replay.Shard
+	AcceptSwitchover func(of directory.IncarnationID, shards []int) map[int]replay.Shard
 	// Parted takes what a shard had whose last epoch here was this one, when this node has handed it over; nil: nobody needs it.
-	Parted func(shard int, epoch uint64, ks *keyspace.Keyspace)
+	RetainAsReplica func(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
 
 // Start makes the table and starts the shards.
@@ -85,7 +85,7 @@ func Start(o Options) (*Node, error) {
 	n.Env.Config.Store(o.Config)
 	n.Env.Tracking = o.Tracking
 	n.Env.NewWorkspace = func() *engine.Engine {
-		return engine.New(engine.Options{Slots: slot.Count, Seed: o.Seed, Handlers: n.handlers, Effects: mute{}})
+		return engine.New(engine.Options{Slots: slot.Count, Seed: o.Seed, Handlers: n.handlers, Effects: noopEffects{}})
 	}
 	if o.Shards > 0 {
 		return n, n.Open(o.Shards, nil)
@@ -94,10 +94,10 @@ func Start(o Options) (*Node, error) {
 }
 
 // mute ignores the effects of commands in workspaces.
-type mute struct{}
+type noopEffects struct{}
 
 // Notify implements engine.Effects.
-func (mute) Notify(int, engine.Class, string, []byte) {}
+func (noopEffects) Notify(int, engine.Class, string, []byte) {}
 
 // topRows joins the lists of all layers, without subcommands: these are in the lists too,
 // perhaps in another layer's than their container, with which they come into the table.

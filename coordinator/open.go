@@ -13,7 +13,7 @@ import (
 // Open starts the shards of a node that was started without any. data is what each begins with, nil:
 // nothing. If the node is in a cluster, it must have all of its shards. Nobody may use the node's Env meanwhile.
 func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
-	if n.filled = data != nil; !n.filled {
+	if n.preloaded = data != nil; !n.preloaded {
 		data = make([]*keyspace.Keyspace, count)
 	}
 	shards, tally := make([]*shard.Handle, count), &engine.KeyCounter{}
@@ -21,7 +21,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 		first, slots := directory.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.o.Seed + uint64(i), Handlers: n.handlers, Effects: n.o.Effects,
-			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i), Closed: n.o.Kept != nil,
+			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i), Closed: n.o.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
 			Tracking: n.o.Tracking,

@@ -19,36 +19,36 @@ import (
 // last one, or another node's whose shards this one has taken over. The participants come back once all shards are there
 // that the log has. Until then orders to them count as lost.
 type RecoveredTxns struct {
-	of        directory.IncarnationID // of another node; 0: of this one
-	prepared  []prepared
-	committed []changelog.Saga
-	branches  map[int][]engine.Prepared // by shard
+	incarnation directory.IncarnationID // of another node; 0: of this one
+	prepared    []preparedTxn
+	committed   []changelog.Saga
+	branches    map[int][]engine.Prepared // by shard
 
-	mu     sync.Mutex
-	shards map[int]bool // that are still to come
-	ready  func()
+	mu            sync.Mutex
+	pendingShards map[int]bool // that are still to come
+	ready         func()
 }
 
-type prepared struct {
-	*participant.Promise
+type preparedTxn struct {
+	*participant.PrepareRecord
 	position uint64 // of its record in this node's log, 0: it has none yet
-	about    []byte // what that is to say
+	metadata []byte // what that is to say
 }
 
 // NewPast returns what the log of a process says of sagas: of another node's, or of this node's last one, with of 0.
-func NewRecoveredTxns(of directory.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
-	p := &RecoveredTxns{of: of, branches: map[int][]engine.Prepared{}, shards: map[int]bool{}}
+func NewRecoveredTxns(incarnation directory.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
+	p := &RecoveredTxns{incarnation: incarnation, branches: map[int][]engine.Prepared{}, pendingShards: map[int]bool{}}
 	for i := range found.Shards {
-		p.shards[i] = true
+		p.pendingShards[i] = true
 	}
 	for i := range found.Prepared {
-		if err := p.prepare(&found.Prepared[i]); err != nil {
+		if err := p.addPrepared(&found.Prepared[i]); err != nil {
 			return nil, err
 		}
 	}
 	for _, o := range found.Outcomes {
 		if o.Committed {
-			o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(of))
+			o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(incarnation))
 			p.committed = append(p.committed, o.Saga)
 		}
 	}
@@ -56,12 +56,12 @@ func NewRecoveredTxns(of directory.IncarnationID, found *replay.State) (*Recover
 }
 
 // prepare adds a saga that was prepared, and whose outcome the log does not have.
-func (p *RecoveredTxns) prepare(found *replay.Prepared) error {
+func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 	id, position := found.Saga, found.Position
-	if p.of != 0 {
-		id.InheritedFrom, position = cmp.Or(id.InheritedFrom, uint64(p.of)), 0
+	if p.incarnation != 0 {
+		id.InheritedFrom, position = cmp.Or(id.InheritedFrom, uint64(p.incarnation)), 0
 	}
-	promise, err := participant.ReadPromise(id, found.Metadata)
+	record, err := participant.ParsePrepareRecord(id, found.Metadata)
 	if err != nil {
 		return err
 	}
@@ -71,19 +71,19 @@ func (p *RecoveredTxns) prepare(found *replay.Prepared) error {
 		operations[part.Shard] = append(operations[part.Shard], part.Operations...)
 	}
 	for _, i := range slices.Sorted(maps.Keys(operations)) {
-		if promise.Locks[i] == nil {
+		if record.Locks[i] == nil {
 			return fmt.Errorf("coordinator: saga %d has changed shard %d without a lock", id.ID, i)
 		}
 	}
-	for i, locks := range promise.Locks { // the order has no effect
-		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: promise.Saga, Attempt: promise.Attempt, InheritedFrom: promise.Of, Locks: locks, Operations: operations[i]})
+	for i, locks := range record.Locks { // the order has no effect
+		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt, InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
 	}
-	p.prepared = append(p.prepared, prepared{promise, position, found.Metadata})
+	p.prepared = append(p.prepared, preparedTxn{record, position, found.Metadata})
 	return nil
 }
 
 // Restore gives a shard back what sagas have prepared there.
-func (p *RecoveredTxns) Restore(shard int, e *engine.Engine) error {
+func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 	if p == nil {
 		return nil
 	}
@@ -96,14 +96,14 @@ func (p *RecoveredTxns) Restore(shard int, e *engine.Engine) error {
 }
 
 // Came tells that a shard is there, or will not come.
-func (p *RecoveredTxns) Came(shard int) {
+func (p *RecoveredTxns) ShardDone(shard int) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
-	delete(p.shards, shard)
+	delete(p.pendingShards, shard)
 	ready := p.ready
-	if len(p.shards) > 0 || ready == nil {
+	if len(p.pendingShards) > 0 || ready == nil {
 		p.mu.Unlock()
 		return
 	}
@@ -113,11 +113,11 @@ func (p *RecoveredTxns) Came(shard int) {
 }
 
 // await calls ready once all shards are there, perhaps at once.
-func (p *RecoveredTxns) await(ready func()) {
+func (p *RecoveredTxns) onShardsDone(ready func()) {
 	p.mu.Lock()
 	p.ready = ready
 	p.mu.Unlock()
-	p.Came(-1)
+	p.ShardDone(-1)
 }
 
 // Outcomes returns the sagas that have committed on this node and may still be asked for.
@@ -129,35 +129,35 @@ func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 var makers = shard.Makers()
 
 // Revive brings the participants back. For this node's last process call it before anybody else uses n.
-func (p *RecoveredTxns) Revive(n *Coordinators) {
-	all := map[directory.IncarnationID]*participant.Participants{p.of: n.participants.takeOver(p.of, n)}
-	for _, was := range p.prepared {
-		all[was.Of] = n.participants.takeOver(was.Of, n)
+func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
+	all := map[directory.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
+	for _, txn := range p.prepared {
+		all[txn.Incarnation] = n.participants.adopt(txn.Incarnation, n)
 	}
 	for _, id := range p.committed {
 		of := directory.IncarnationID(id.InheritedFrom)
-		all[of] = n.participants.takeOver(of, n)
-		all[of].Remember(id, n.base.Now()) // at once, for checkpoints
+		all[of] = n.participants.adopt(of, n)
+		all[of].RestoreCommitted(id, n.runtime.Now()) // at once, for checkpoints
 	}
-	p.await(func() {
-		log, now := n.base.Log(), n.base.Now()
-		for _, was := range p.prepared {
-			if id := (changelog.Saga{ID: uint64(was.Saga), Attempt: was.Attempt, InheritedFrom: uint64(was.Of)}); was.position != 0 {
-				log.RestorePrepared(id, was.position)
+	p.onShardsDone(func() {
+		log, now := n.runtime.Log(), n.runtime.Now()
+		for _, txn := range p.prepared {
+			if id := (changelog.Saga{ID: uint64(txn.Saga), Attempt: txn.Attempt, InheritedFrom: uint64(txn.Incarnation)}); txn.position != 0 {
+				log.RestorePrepared(id, txn.position)
 			} else {
-				log.Prepare(id, was.about)
+				log.Prepare(id, txn.metadata)
 			}
-			all[was.Of].Restore(was.Promise, now)
+			all[txn.Incarnation].Restore(txn.PrepareRecord, now)
 		}
-		if p.of != 0 {
+		if p.incarnation != 0 {
 			for _, id := range p.committed {
 				log.RewriteCommit(id)
 			}
 		}
 		for _, of := range slices.Sorted(maps.Keys(all)) {
-			all[of].Wake()
+			all[of].Resume()
 		}
-		n.AdoptWithoutVotes(p.of)
+		n.AdoptWithoutVotes(p.incarnation)
 		p.committed = nil // The participants have them now, and p stays reachable for the life of the process.
 	})
 }
@@ -167,8 +167,8 @@ func (p *RecoveredTxns) Revive(n *Coordinators) {
 func (n *Coordinators) AdoptWithoutVotes(log directory.IncarnationID) {
 	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {
-		if f.ResolvedAs != 0 && f.SourceLog == log && f.Member == d.Self && n.participants.of(f.ResolvedAs) == nil {
-			n.participants.takeOver(f.ResolvedAs, n).Wake()
+		if f.ResolvedAs != 0 && f.SourceLog == log && f.Member == d.Self && n.participants.lookup(f.ResolvedAs) == nil {
+			n.participants.adopt(f.ResolvedAs, n).Resume()
 		}
 	}
 }

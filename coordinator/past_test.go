@@ -15,7 +15,7 @@ func TestTwoTakeovers(t *testing.T) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
 	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
-	r.node.Follow(&d)
+	r.node.ApplyTopology(&d)
 	answers := func(p directory.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
@@ -24,7 +24,7 @@ func TestTwoTakeovers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if past.Revive(r.sagas); answers(7) != (of == 7) || answers(8) {
+		if past.RestoreParticipants(r.sagas); answers(7) != (of == 7) || answers(8) {
 			t.Errorf("after the log of %d it answers for 7: %v, for 8: %v", of, answers(7), answers(8))
 		}
 	}
@@ -41,7 +41,7 @@ func TestOutcomesAreThereBeforeTheShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if past.Revive(r.sagas); len(r.sagas.Outcomes()) != 1 {
+	if past.RestoreParticipants(r.sagas); len(r.sagas.Outcomes()) != 1 {
 		t.Errorf("the outcomes are %v", r.sagas.Outcomes())
 	}
 }

@@ -27,7 +27,7 @@ type Peers interface {
 	Suspected(to directory.MemberNumber) bool
 	Reachable(to directory.MemberNumber) bool
 	// Unreached returns for how many milliseconds there has been no way to a node, 0 if there is one.
-	Unreached(to directory.MemberNumber) int64
+	UnreachableMillis(to directory.MemberNumber) int64
 }
 
 // SetPeers sets how other nodes are reached. Call it before there are any.
@@ -39,54 +39,56 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 func (n *Coordinators) sendRequest(d Driver, to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	topo := n.env.Topology.Load()
 	m := topo.Member(to)
-	heir, as := topo.Successor(p)
-	switch taken := heir != nil && as != heir.IncarnationID; {
-	case taken && o.Kind == engine.RequestRun:
-		return moved(o)
-	case taken && to == topo.Self && heir.Number != to:
+	successor, as := topo.Successor(p)
+	switch failedOver := successor != nil && as != successor.IncarnationID; {
+	case failedOver && o.Kind == engine.RequestRun:
+		return movedResponse(o)
+	case failedOver && to == topo.Self && successor.Number != to:
 		// This process was taken over while it stood still. Its saga ends here, where the reply waits for a log that is never
 		// safe again. The heir may know nothing of the saga.
-		return n.participants.take(o)
-	case taken:
-		m, to, o.To = heir, heir.Number, as
+		return n.participants.handle(o)
+	case failedOver:
+		m, to, o.To = successor, successor.Number, as
 	case o.Kind == engine.RequestRun: // what has not run is lost, whatever its node has kept
-		heir = topo.ByIncarnation(p)
+		successor = topo.ByIncarnation(p)
 	}
 	switch {
-	case m == nil, heir != m && topo.IncarnationEnded(p):
+	case m == nil, successor != m && topo.IncarnationEnded(p):
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case to == topo.Self:
-		return n.participants.take(o)
+		return n.participants.handle(o)
 	case m.State == directory.Down:
-		return away(topo, to, o, engine.ResponseDown)
-	case !n.env.Eras.Early(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
+		return unavailableResponse(topo, to, o, engine.ResponseDown)
+	case !n.env.Eras.MustWithhold(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
-	case cutOff(n.peers, to):
+	case partitioned(n.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
-	case n.peers.Suspected(to), n.base.Now()-o.Now > connectTimeoutMillis:
-		return away(topo, to, o, engine.ResponseUnreachable)
+	case n.peers.Suspected(to), n.runtime.Now()-o.Now > connectTimeoutMillis:
+		return unavailableResponse(topo, to, o, engine.ResponseUnreachable)
 	}
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
 
 // cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
 // will take it over, and nothing is to wait for it. It says nothing of what that node has done.
-func cutOff(p Peers, to directory.MemberNumber) bool { return p.Unreached(to) >= connectTimeoutMillis }
+func partitioned(p Peers, to directory.MemberNumber) bool {
+	return p.UnreachableMillis(to) >= connectTimeoutMillis
+}
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func away(topo *directory.Topology, to directory.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+func unavailableResponse(topo *directory.Topology, to directory.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
 	case !topo.CanFailOver(to):
 		return &engine.SagaResponse{Kind: kind}
 	case o.Kind == engine.RequestRun:
-		return moved(o)
+		return movedResponse(o)
 	}
 	return nil
 }
 
 // moved tells that the shards of an order are not where it was to go.
-func moved(o *engine.SagaRequest) *engine.SagaResponse {
+func movedResponse(o *engine.SagaRequest) *engine.SagaResponse {
 	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
 }
 
@@ -97,15 +99,15 @@ const connectTimeoutMillis = 5000
 // Order carries out an order of another node, and returns the answer if that is known at
 // once.
 func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse {
-	a := n.participants.take(o)
+	a := n.participants.handle(o)
 	if a != nil {
-		sign(a, cmp.Or(o.To, n.env.Incarnation()))
+		stampResponse(a, cmp.Or(o.To, n.env.Incarnation()))
 	}
 	return a
 }
 
 // sign notes in an answer whose it is.
-func sign(a *engine.SagaResponse, from directory.IncarnationID) {
+func stampResponse(a *engine.SagaResponse, from directory.IncarnationID) {
 	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
 	if a.From != from {
 		a.From = from
@@ -114,7 +116,7 @@ func sign(a *engine.SagaResponse, from directory.IncarnationID) {
 
 // Fence ends the sagas of this node's clients, as the node may not serve any more.
 func (n *Coordinators) Fence() {
-	n.each(func(c *instance) { c.pass(fenced{}) })
+	n.each(func(c *instance) { c.enqueue(fencedMsg{}) })
 }
 
 // Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
@@ -124,18 +126,18 @@ func (n *Coordinators) Respond(a *engine.SagaResponse) { n.sendResponse(a, n.env
 // tell sends the answer of a process's participant to its saga's coordinator.
 func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.IncarnationID) {
 	to := saga.IncarnationOf(a.Saga)
-	if sign(a, from); to == n.env.Incarnation() {
-		n.Take(a)
+	if stampResponse(a, from); to == n.env.Incarnation() {
+		n.HandleResponse(a)
 		return
 	}
-	if standing := (host{n, 0}).Standing(to); standing >= participant.Cut {
+	if status := (participantHost{n, 0}).Status(to); status >= participant.Partitioned {
 		how := engine.TaskAbort // its client is gone, or will wait anew
-		if standing == participant.Cut {
+		if status == participant.Partitioned {
 			how = engine.TaskWithdraw
 		}
 		if a.Kind == engine.ResponseKeyOffered {
-			n.base.Run(a.Shard, func(e *engine.Engine) {
-				e.HandleTask(&engine.Task{Kind: how, Saga: a.Saga, Now: n.base.Now()})
+			n.runtime.RunOnShard(a.Shard, func(e *engine.Engine) {
+				e.HandleTask(&engine.Task{Kind: how, Saga: a.Saga, Now: n.runtime.Now()})
 			})
 		}
 		return
@@ -146,8 +148,8 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.Incar
 }
 
 // Take takes an answer for a coordinator of this node.
-func (n *Coordinators) Take(a *engine.SagaResponse) {
-	if n.send(a.Saga, a) || a.Kind == engine.ResponseKeyOffered && n.wake(a) {
+func (n *Coordinators) HandleResponse(a *engine.SagaResponse) {
+	if n.deliver(a.Saga, a) || a.Kind == engine.ResponseKeyOffered && n.wakeWaiter(a) {
 		return
 	}
 	n.dismissOrphan(a)
@@ -156,12 +158,12 @@ func (n *Coordinators) Take(a *engine.SagaResponse) {
 // sendAway ends the participant, or the offer, of a saga that has no use for it.
 func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
 	if m, _ := n.env.Topology.Load().Successor(a.From); m != nil {
-		n.sendRequest(nil, m.Number, a.From, n.orphan(a))
+		n.sendRequest(nil, m.Number, a.From, n.orphanRequest(a))
 	}
 }
 
 // send gives a message to a saga of this node; false: that is not known, or has ended.
-func (n *Coordinators) send(id engine.SagaID, message any) bool {
+func (n *Coordinators) deliver(id engine.SagaID, message any) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c := n.live[id]
@@ -175,14 +177,14 @@ func (n *Coordinators) send(id engine.SagaID, message any) bool {
 			return true
 		}
 	}
-	c.pass(message)
+	c.enqueue(message)
 	return true
 }
 
 // orphan returns the order that ends a participant whose saga has ended.
-func (n *Coordinators) orphan(a *engine.SagaResponse) *engine.SagaRequest {
+func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest {
 	o := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Now(), Now: n.base.Now(), EndOptions: engine.EndOptions{NoResponse: true},
+		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Current(), Now: n.runtime.Now(), EndOptions: engine.EndOptions{NoResponse: true},
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -207,7 +209,7 @@ func (n *Coordinators) Await(w *engine.Waiter) {
 
 // wake gives a ready key of another node's shard to its waiter; false: the call is not
 // blocked any more.
-func (n *Coordinators) wake(a *engine.SagaResponse) bool {
+func (n *Coordinators) wakeWaiter(a *engine.SagaResponse) bool {
 	n.mu.Lock()
 	w := n.waiters[a.Saga]
 	n.mu.Unlock()
@@ -225,7 +227,7 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	delete(n.waiters, w.Saga)
 	n.mu.Unlock()
 	for _, name := range keys {
-		n.at(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
+		n.onKeyShard(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
 			func(to directory.MemberNumber, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
 	}
 }
@@ -233,7 +235,7 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 // Unwatch ends watches.
 func (n *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
-		n.at(w.Key, (*engine.Engine).Unwatch, w.DB,
+		n.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
 			func(to directory.MemberNumber, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
 	}
 }
@@ -241,16 +243,16 @@ func (n *Coordinators) Unwatch(watches []saga.Watch) {
 // at calls here on the shard of a key if this node has it, else there, which sends a message
 // to its node. The message may be lost. Then the waiter or watch ends when the shard next
 // uses it.
-func (n *Coordinators) at(name []byte, here func(*engine.Engine, *keyspace.Key), db int, there func(directory.MemberNumber, int)) {
+func (n *Coordinators) onKeyShard(name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(directory.MemberNumber, int)) {
 	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)
 	if primary := d.Assignments[index].Primary; primary != d.Self {
-		there(primary, index)
+		remote(primary, index)
 		return
 	}
-	n.base.Run(index, func(e *engine.Engine) {
+	n.runtime.RunOnShard(index, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, db, name)
-		here(e, &k)
+		local(e, &k)
 	})
 }

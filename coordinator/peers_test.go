@@ -71,7 +71,7 @@ func (p *fakePeers) Reachable(directory.MemberNumber) bool {
 	return !p.cut
 }
 
-func (p *fakePeers) Unreached(directory.MemberNumber) int64 {
+func (p *fakePeers) UnreachableMillis(directory.MemberNumber) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.unreached
@@ -105,7 +105,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 		Members:     []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: directory.Status{State: directory.Down}}},
 		Assignments: []directory.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
 	}
-	r.node.Follow(d)
+	r.node.ApplyTopology(d)
 	for i := range r.node.Env.Shards {
 		r.on(i, func(*engine.Engine) {})
 	}
@@ -124,9 +124,9 @@ func (r *rig) nameAt(index int) string {
 // live makes a saga of this node that lives, and returns what it is told.
 func (r *rig) live(id engine.SagaID) chan any {
 	told := make(chan any, 100)
-	c := &instance{n: r.sagas, id: id, tell: func(message any) { told <- message }}
-	r.sagas.enter(c)
-	r.t.Cleanup(func() { c.forget() })
+	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { told <- message }}
+	r.sagas.register(c)
+	r.t.Cleanup(func() { c.unregister() })
 	return told
 }
 
@@ -209,7 +209,7 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 func TestOrphans(t *testing.T) {
 	r, p := newPeerRig(t)
 	broken := &instance{n: r.sagas, id: sagaOf(1, 2)}
-	r.sagas.giveUp(broken)
+	r.sagas.dropFailed(broken)
 	for _, c := range []struct {
 		a    engine.SagaResponse
 		want engine.RequestKind
@@ -221,7 +221,7 @@ func TestOrphans(t *testing.T) {
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
-		r.sagas.Take(&c.a)
+		r.sagas.HandleResponse(&c.a)
 		sent := p.sent()
 		if len(sent) != 1 || sent[0].Kind != c.want || sent[0].Saga != c.a.Saga || sent[0].Attempt != c.a.Attempt {
 			t.Errorf("after answer %d: %+v", c.a.Kind, sent)
@@ -251,9 +251,9 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 				t.Errorf("said %q, want %q", said, want)
 			}
 		}
-		r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("k"), Position: 9})
+		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("k"), Position: 9})
 		first := p.sent()
-		r.sagas.Take(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("l"), Position: 8})
+		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("l"), Position: 8})
 		second := p.sent()
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
 			t.Errorf("handed %q, sent %+v", handed, first)
@@ -321,16 +321,16 @@ func TestFence(t *testing.T) {
 	for i := range 3 {
 		c := &instance{n: r.sagas, id: sagaOf(1, i)}
 		if i < 2 {
-			c.tell = func(message any) { told <- message }
+			c.sendToActor = func(message any) { told <- message }
 		} // else it has not begun
 		r.sagas.mu.Lock()
 		r.sagas.live[c.id] = c
 		r.sagas.mu.Unlock()
-		t.Cleanup(func() { c.forget() })
+		t.Cleanup(func() { c.unregister() })
 	}
 	r.sagas.Fence()
 	for range 2 {
-		if m := <-told; m != any(fenced{}) {
+		if m := <-told; m != any(fencedMsg{}) {
 			t.Errorf("told %v", m)
 		}
 	}

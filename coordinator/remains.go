@@ -10,38 +10,38 @@ import (
 // Remains are what a process has left that has ended: this node's last one on its disk, or another node's, whose log this one has
 // a copy of.
 type RecoveredState struct {
-	past *RecoveredTxns
+	txns *RecoveredTxns
 
 	mu     sync.Mutex
 	shards map[int]replay.Shard // that nobody has taken yet
 }
 
 // NewRemains returns what was found of a process of another node; 0: of this node's last one.
-func NewRecoveredState(of directory.IncarnationID, found *replay.State) (*RecoveredState, error) {
-	past, err := NewRecoveredTxns(of, found)
+func NewRecoveredState(incarnation directory.IncarnationID, found *replay.State) (*RecoveredState, error) {
+	txns, err := NewRecoveredTxns(incarnation, found)
 	if err != nil {
 		return nil, err
 	}
-	return &RecoveredState{past: past, shards: found.Shards}, nil
+	return &RecoveredState{txns: txns, shards: found.Shards}, nil
 }
 
 // Take returns what there is of a shard, once.
-func (r *RecoveredState) Take(shard int) Kept {
+func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	if r == nil {
-		return Kept{}
+		return RecoveredShard{}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	d, ok := r.shards[shard]
 	if !ok {
-		return Kept{}
+		return RecoveredShard{}
 	}
 	delete(r.shards, shard)
-	return Kept{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Past: r.past}
+	return RecoveredShard{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns}
 }
 
 // Revive brings back the participants of the process's sagas once its shards were taken.
-func (r *RecoveredState) Revive(n *Coordinators) { r.past.Revive(n) }
+func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestoreParticipants(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
 func (n *Node) promotedState(d *directory.Topology, of directory.IncarnationID) *RecoveredState {
@@ -54,35 +54,35 @@ func (n *Node) promotedState(d *directory.Topology, of directory.IncarnationID) 
 	}
 	n.promoted[of] = r
 	if r != nil {
-		r.Keep(d, of)
+		r.DiscardUnassigned(d, of)
 	}
 	return r
 }
 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
-func (r *RecoveredState) Keep(d *directory.Topology, of directory.IncarnationID) {
+func (r *RecoveredState) DiscardUnassigned(d *directory.Topology, of directory.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
-			kept := r.Take(i)
-			kept.drop()
+			recovered := r.ClaimShard(i)
+			recovered.discard()
 		}
 	}
 }
 
 // handedOver returns what processes of other nodes have handed over to this one since before.
-func (n *Node) handedOver(before, d *directory.Topology) map[directory.IncarnationID]*RecoveredState {
+func (n *Node) switchoverStates(before, d *directory.Topology) map[directory.IncarnationID]*RecoveredState {
 	shards := map[directory.IncarnationID][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.FromSwitchover() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}
-	if n.o.HandedOver == nil {
+	if n.o.AcceptSwitchover == nil {
 		return nil
 	}
 	all := map[directory.IncarnationID]*RecoveredState{}
 	for of, list := range shards { // the order has no effect
-		found := n.o.HandedOver(of, list)
+		found := n.o.AcceptSwitchover(of, list)
 		for i, s := range found {
 			s.Epoch = d.Assignments[i].Epoch
 			found[i] = s
@@ -93,9 +93,9 @@ func (n *Node) handedOver(before, d *directory.Topology) map[directory.Incarnati
 }
 
 // drop frees data that is not the shard's any more.
-func (k *Kept) drop() {
+func (k *RecoveredShard) discard() {
 	if k.Data != nil {
 		k.Data.Close()
-		k.Past.Came(k.Shard)
+		k.Txns.ShardDone(k.Shard)
 	}
 }

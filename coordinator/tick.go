@@ -16,7 +16,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	end, more := time.Now().Add(budget), false
 	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
 	// done makes a shard do a turn if it is free, and tells whether it has done all.
-	done := func(h *shard.Handle) (free, all bool) {
+	tryTick := func(h *shard.Handle) (free, all bool) {
 		if !h.Mailbox.TryLock() {
 			return false, false
 		}
@@ -25,7 +25,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	}
 	keys, behind := int64(0), []*shard.Handle(nil)
 	for _, h := range n.Env.Shards {
-		free, all := done(h)
+		free, all := tryTick(h)
 		if !free {
 			h.Send(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
 		}
@@ -36,14 +36,14 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	for len(behind) > 0 && time.Now().Before(end) {
 		worked := false
 		behind = slices.DeleteFunc(behind, func(h *shard.Handle) bool {
-			free, all := done(h)
+			free, all := tryTick(h)
 			worked = worked || free
 			return all
 		})
 		if worked {
 			runtime.Gosched()
 		} else {
-			time.Sleep(busyPause)
+			time.Sleep(busyRetryDelay)
 		}
 	}
 	n.Env.Cold.Store(keys >= n.coldKeys)
@@ -51,4 +51,4 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 }
 
 // busyPause is how long Tick waits when all shards are busy that may have more to do.
-const busyPause = time.Millisecond
+const busyRetryDelay = time.Millisecond

@@ -28,7 +28,7 @@ func (m *member) SwapFunctions(ctx context.Context, was, next *script.Functions)
 func encodeLibraries(was, next *script.Functions) (all []*troupev1.CatalogLibrary) {
 	for _, l := range next.Libraries {
 		e := &troupev1.CatalogLibrary{Name: []byte(l.Name)}
-		if all = append(all, e); was.Same(l.Name, l.Code) != nil {
+		if all = append(all, e); was.Matching(l.Name, l.Code) != nil {
 			continue
 		}
 		e.Code = []byte(l.Code)
@@ -53,7 +53,7 @@ func (m *member) adoptFunctions(e *catalog.Functions) {
 	libraries := make([]*script.Library, len(e.GetLibraries()))
 	for i, l := range e.GetLibraries() {
 		name, code := string(l.GetName()), string(l.GetCode())
-		if libraries[i] = was.Same(name, code); libraries[i] == nil {
+		if libraries[i] = was.Matching(name, code); libraries[i] == nil {
 			libraries[i] = script.NewLibrary(name, code, decodeFunctions(l.GetFunctions()))
 		}
 	}

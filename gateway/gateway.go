@@ -257,20 +257,20 @@ func (g *Gateway) prepare(cfg *Config) error {
 	}
 	if cfg.Cluster != nil {
 		o.Promote = func(of directory.IncarnationID) *coordinator.RecoveredState { return g.promoteOnFailover(of) }
-		o.Parted = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
-		o.HandedOver = func(of directory.IncarnationID, shards []int) map[int]replay.Shard {
+		o.RetainAsReplica = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
+		o.AcceptSwitchover = func(of directory.IncarnationID, shards []int) map[int]replay.Shard {
 			return g.promoteOnSwitchover(of, shards)
 		}
 	}
 	if g.storage.dir != "" {
-		o.Kept = g.storage.take
+		o.RecoverShard = g.storage.take
 	}
 	node, err := coordinator.Start(o)
 	if err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Node = node
-	node.Env.Pulse.Wall = func() int64 { return time.Now().UnixMilli() }
+	node.Env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
 	if err := setSlices(node.Env); err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
 	g.Server.Ports.Target = clientTarget(&g.at.Listening, cfg)
-	node.Env.Pulse.Fenced = g.Server.Fenced
+	node.Env.Liveness.Fenced = g.Server.Fenced
 	g.Server.Guard.Describe = conn.Describe
 	g.initPeers(cfg, tracking.Riders{Tracker: copies})
 	g.snapshots = snapshot.New(g.Server, conn.RedisVersion)
@@ -287,7 +287,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.hub.Attach(g.Server)
 	copies.Attach(g.Server)
 	g.Server.Shutdown, g.Server.Saves = g.shutdown, g.keeper
-	node.Env.Flushed = g.keeper.flushed
+	node.Env.OnFlushAll = g.keeper.flushed
 	return g.startLoops(cfg)
 }
 
@@ -296,9 +296,9 @@ func (g *Gateway) open(cfg *Config) error {
 	if err := g.Node.Open(cfg.Shards, g.keeper.take()); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
-	g.sagas.Join()
+	g.sagas.AttachShards()
 	if g.storage.recoveredTxns != nil {
-		g.storage.recoveredTxns.Revive(g.sagas)
+		g.storage.recoveredTxns.RestoreParticipants(g.sagas)
 	}
 	if g.member != nil {
 		g.startReplication(cfg)
@@ -445,7 +445,7 @@ func (g *Gateway) end() {
 		g.snapshots.Stop()
 	}
 	if g.Node != nil {
-		g.Node.Env.Running.End()
+		g.Node.Env.ScriptTracker.KillAll()
 	}
 	if g.movers != nil {
 		g.movers.stop()

@@ -129,7 +129,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		ClientPort: g.at.plain.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: g.joinProgress(cfg.Progress), Commands: g.Node.Table.NumberSet(),
-		BootstrapOptions: cluster.BootstrapOptions{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), Begins: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+		BootstrapOptions: cluster.BootstrapOptions{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), InitialSettings: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return g.keeper.prepare(ctx, cfg, epochs)
 		}},
 	})
@@ -161,12 +161,12 @@ func founding(cfg *Config) (pairs []string) {
 }
 
 // waiting is a node that waits for the other members of its cluster.
-type waiting struct{ cluster.Waiting }
+type waiting struct{ cluster.PendingNode }
 
 // waits lets operators see whom the node waits for, and make it go on without them. The cluster's password holds already.
-func (g *Gateway) joinProgress(tell func(string)) func(cluster.Waiting, string) {
+func (g *Gateway) joinProgress(tell func(string)) func(cluster.PendingNode, string) {
 	known := false
-	return func(w cluster.Waiting, news string) {
+	return func(w cluster.PendingNode, news string) {
 		if !known && w.Topology() != nil {
 			known = true
 			_ = g.Server.Config.Adopt(w.Settings()) // what it does not take, it says when it is a member
@@ -232,9 +232,9 @@ func (m *member) run() {
 	g.Server.Cluster = m
 	defer m.compare()
 	m.Run(cluster.Hooks{
-		Follow: g.Follow, Suspect: g.peers.Suspect, Serve: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Answer,
+		TopologyChanged: g.Follow, Suspect: g.peers.Suspect, LeaseChanged: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Handle,
 		Stall:     g.Server.Stall,
-		Functions: m.adoptFunctions, Flushed: g.Node.Env.Scripts.Flush, Farewell: g.Server.Dismiss, Deposed: g.shutdown.depose,
+		Functions: m.adoptFunctions, ScriptsFlushed: g.Node.Env.Scripts.Flush, BeforeLeave: g.Server.Dismiss, Superseded: g.shutdown.depose,
 		Settings: func(pairs []string) {
 			// Where the cluster has no users, or no value for a setting that only the catalog obeys, the defaults are in
 			// force and not what this node was started with.
@@ -260,7 +260,7 @@ func (m *member) loads() (loads []catalog.ShardLoad) {
 	for i, h := range m.g.Node.Env.Shards {
 		if d.IsLocal(i) && h.RemotePrimary() == 0 {
 			resident := h.Engine.Resident.Load()
-			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, Work: int64(m.g.Server.Samples.Work.Of(i))})
+			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, OpsPerSec: int64(m.g.Server.Samples.Work.Of(i))})
 		}
 	}
 	return loads
@@ -284,7 +284,7 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	st := session.StatusOf(m.Topology())
 	fill(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
-		self.Stall = m.g.Server.Stall().What
+		self.Stall = m.g.Server.Stall().Description
 	}
 	st.Judge(!m.g.Server.Fenced(), m.g.peers.Suspected)
 	if !st.Quorum {
@@ -314,16 +314,16 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 			st.Shards[i].Keys = r.Keys[i]
 		}
 	}
-	for _, h := range r.Heard {
+	for _, h := range r.Heartbeats {
 		if n := st.Node(h.Member); n != nil {
-			n.Heard, n.Stall = now-h.Ago, h.Stall
+			n.Heard, n.Stall = now-h.Age, h.Stall
 		}
 	}
 	for i := range st.Nodes {
 		st.Nodes[i].Keys = keysOf(st, st.Nodes[i].Number)
 	}
 	for _, m := range r.Plan {
-		st.Planned = append(st.Planned, session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Why: m.Why.String()})
+		st.Planned = append(st.Planned, session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Why: m.Reason.String()})
 	}
 	for _, v := range r.Moves {
 		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {

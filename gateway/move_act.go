@@ -43,7 +43,7 @@ func (v *mover) send(f *migrate.Frame) {
 	case migrate.FrameAck:
 		body = v.appendCommands(nil)
 	}
-	v.g.peers.TellOf(to, topicMove, f.AppendHead(nil), body)
+	v.g.peers.TellOf(to, topicMove, f.AppendHeader(nil), body)
 }
 
 // order carries out an action on the shard. The shard may already follow a newer directory than the mover, by which

@@ -11,7 +11,7 @@ import (
 )
 
 // moveTick is how often the engine of a move is told the time.
-const moveTick = migrate.PollEvery * time.Millisecond
+const moveTick = migrate.PollInterval * time.Millisecond
 
 // mover drives one shard's moves from or to this node, one after the other. Its goroutine feeds their engines with
 // events and carries out their actions. The shard gets the orders of all moves in their order.
@@ -87,12 +87,12 @@ func (v *mover) step(l events) {
 // learn follows a newer directory. It may end a move and begin the next one.
 func (v *mover) learn(k known) {
 	if s := v.source; s != nil {
-		if v.carry(s.Assigned(k.Assignment, v.now())); s.Over() {
+		if v.carry(s.Assigned(k.Assignment, v.now())); s.Done() {
 			v.ended(k.Assignment)
 		}
 	}
 	if t := v.target; t != nil {
-		if v.carry(t.Assigned(k.Assignment)); t.Over() {
+		if v.carry(t.Assigned(k.Assignment)); t.Done() {
 			v.ended(k.Assignment)
 		}
 	}
@@ -124,7 +124,7 @@ func (v *mover) begin(p directory.Assignment) {
 
 // ended logs the end of a move, and forgets it.
 func (v *mover) ended(now directory.Assignment) {
-	verdict := migrate.Judge(v.begun, now)
+	verdict := migrate.OutcomeOf(v.begun, now)
 	log := v.g.log.With("shard", v.shard, "move", v.begun.MoveID, "from", v.begun.Primary, "to", v.begun.MoveTarget,
 		"end", verdict.String(), "took", time.Since(v.since))
 	if s := v.source; s != nil {
@@ -136,14 +136,14 @@ func (v *mover) ended(now directory.Assignment) {
 		if v.proposed != 0 {
 			log = log.With("deciding", time.Since(v.began)-v.proposed)
 		}
-		if st.Why != "" {
-			log = log.With("because", st.Why)
+		if st.AbortReason != "" {
+			log = log.With("because", st.AbortReason)
 		}
 	}
 	switch {
 	case v.target != nil && v.target.Err() != nil:
 		log.Error("a shard has moved without its data, and stays closed", "error", v.target.Err())
-	case verdict == migrate.Committed || verdict == migrate.Exchanged:
+	case verdict == migrate.Committed || verdict == migrate.SwitchedOver:
 		log.Info("a shard has moved")
 	default:
 		log.Warn("a shard has not moved")
@@ -157,9 +157,9 @@ func (v *mover) ended(now directory.Assignment) {
 func (v *mover) relink(n directory.MemberNumber) {
 	switch {
 	case v.source != nil && n == v.begun.MoveTarget:
-		v.carry(v.source.Linked(v.now()))
+		v.carry(v.source.Reconnected(v.now()))
 	case v.target != nil && n == v.begun.Primary:
-		v.carry(v.target.Linked())
+		v.carry(v.target.Reconnected())
 	}
 }
 

@@ -46,7 +46,7 @@ func (g *Gateway) promoteOnFailover(of directory.IncarnationID) *coordinator.Rec
 		return nil
 	}
 	if !stale {
-		all.Revive(g.sagas)
+		all.RestoreParticipants(g.sagas)
 	}
 	return all
 }
@@ -62,7 +62,7 @@ func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) 
 
 // HandOver implements partner.Catalog.
 func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool) error {
-	return m.Cluster.HandOver(ctx, to, shards, lent, func(epoch uint64) {
+	return m.Cluster.Switchover(ctx, to, shards, lent, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
 		}
@@ -75,7 +75,7 @@ func (m *member) ReplicationStats() session.ReplicationStats {
 	for _, f := range m.g.storage.replication.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
 	}
-	st.HasRecoveryPoint = len(cluster.RecoveryPoints{Of: m.Cluster}.Last().Positions) > 0
+	st.HasRecoveryPoint = len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
 	return st
 }
 
@@ -107,7 +107,7 @@ func (g *Gateway) startReplication(cfg *Config) {
 			return d
 		},
 		Load:      g.CommandCounter(),
-		Wake:      func(ctx context.Context) error { return g.Node.WakeLog(ctx, g.sagas) },
+		Wake:      func(ctx context.Context) error { return g.Node.EnableLog(ctx, g.sagas) },
 		Outcomes:  func() []changelog.Saga { return g.sagas.Outcomes() },
 		Suspected: g.peers.Suspected,
 		Memory: partner.Memory{

@@ -53,7 +53,7 @@ func (p *power) begin(s *storage) {
 
 // join is called when the node is a member, and returns how it keeps its copies.
 func (p *power) join(g *Gateway) partner.Disk {
-	p.g, p.marks.Disk, p.marks.Catalog = g, p, cluster.RecoveryPoints{Of: g.member.Cluster}
+	p.g, p.marks.Disk, p.marks.Catalog = g, p, cluster.RecoveryPoints{Cluster: g.member.Cluster}
 	if p.flusher.Flush = p.flush; p.s == nil {
 		return partner.Disk{}
 	}
@@ -61,7 +61,7 @@ func (p *power) join(g *Gateway) partner.Disk {
 		p.incarnation = me.Incarnation
 	}
 	return partner.Disk{
-		Dir: filepath.Join(p.s.dir, replicasDir), Policy: p.policy, Secured: p.secured, Outlast: p.marks.Outlast,
+		Dir: filepath.Join(p.s.dir, replicasDir), Policy: p.policy, Secured: p.secured, Outlast: p.marks.AwaitNewPoint,
 		Least: func() int64 { return p.s.settings.Load().Least },
 	}
 }
@@ -145,8 +145,8 @@ func (p *power) Ready(process directory.IncarnationID, layout uint64) bool {
 }
 
 // Keep implements marks.Disk.
-func (p *power) Keep(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
-	p.s.logger.Debug("the log is made durable", "position", m.Of(p.g.Node.Env.Incarnation()).Position)
+func (p *power) SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
+	p.s.logger.Debug("the log is made durable", "position", m.PositionOf(p.g.Node.Env.Incarnation()).Position)
 	if err := p.s.sync(); err != nil {
 		return false, err
 	}
@@ -154,8 +154,8 @@ func (p *power) Keep(ctx context.Context, m *catalog.RecoveryPoint) (copies bool
 }
 
 // flush is marks.Flusher.Flush.
-func (p *power) flush() marks.Durable {
-	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Of: p.g.member.Cluster}, p.g.Node.Env.Topology.Load())
+func (p *power) flush() marks.Durability {
+	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Cluster: p.g.member.Cluster}, p.g.Node.Env.Topology.Load())
 	if err != nil {
 		p.g.log.Debug("changes cannot be made durable yet", "error", err)
 	}
@@ -184,11 +184,11 @@ func (s *storage) RestartInfo() catalog.RestartInfo {
 	closed, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return catalog.RestartInfo{Stored: partner.Stored(filepath.Join(s.dir, replicasDir)), Boot: s.power.marks.Boot, Closed: closed, Rewound: s.power.rewound}
+	return catalog.RestartInfo{ReplicaLogs: partner.Stored(filepath.Join(s.dir, replicasDir)), BootID: s.power.marks.Boot, CleanShutdown: closed, TruncatedAt: s.power.rewound}
 }
 
 // Handed implements cluster.Disk.
-func (s *storage) Handed(by directory.IncarnationID, epochs map[int]uint64) error {
+func (s *storage) ClaimSwitchoverShards(by directory.IncarnationID, epochs map[int]uint64) error {
 	all, err := partner.Handed(filepath.Join(s.dir, replicasDir), by, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -38,8 +38,8 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	defer cancel(nil)
 	timeout := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
-	if err := m.Cluster.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNobodyStays) {
-		return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
+	if err := m.Cluster.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNoMemberRemains) {
+		return errors.Join(cluster.ErrShardsRetained, m.Cluster.AnnounceShutdown())
 	} else if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 			break
 		}
 		if m.Cluster.IsLastMember() {
-			return errors.Join(cluster.ErrKept, m.Cluster.AnnounceShutdown())
+			return errors.Join(cluster.ErrShardsRetained, m.Cluster.AnnounceShutdown())
 		}
 		err := errors.New("other nodes are to have shards back first")
 		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {

@@ -156,10 +156,10 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	}
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "runs", func() bool { return nodes[1].Node.Env.Running.KillSlow(saga.EvalScript).Running == 1 })
+	until(t, "runs", func() bool { return nodes[1].Node.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1 })
 	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "slow", nodes[2].Node.Env.Running.Busy)
+	until(t, "slow", nodes[2].Node.Env.ScriptTracker.Busy)
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")
 	if err := <-slow; err == nil {
 		t.Error("the slow one was not killed")

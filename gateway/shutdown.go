@@ -262,18 +262,18 @@ func (s *shutdown) part(ctx context.Context, h *handover, m *member) (shards int
 		}
 	}
 	saves = saves && s.g.storage.dir == ""
-	if err = catalog.NobodyLeft; m != nil {
-		shards = m.Owned()
-		if err = s.prepareRestart(ctx, m); !errors.Is(err, errGracefulRestart) && !errors.Is(err, cluster.ErrKept) {
+	if err = catalog.NoEligibleMember; m != nil {
+		shards = m.ShardCount()
+		if err = s.prepareRestart(ctx, m); !errors.Is(err, errGracefulRestart) && !errors.Is(err, cluster.ErrShardsRetained) {
 			err = s.leave(ctx, m, saves)
 		}
 	}
-	if saves && (errors.Is(err, catalog.NobodyLeft) || err != nil && asked.Force && ctx.Err() == nil) {
+	if saves && (errors.Is(err, catalog.NoEligibleMember) || err != nil && asked.Force && ctx.Err() == nil) {
 		if failed := s.g.keeper.last(ctx); failed != nil {
 			return 0, saveError{failed}
 		}
-		err = catalog.NobodyLeft
-		if m != nil && cluster.Witnessed(m.Topology()) {
+		err = catalog.NoEligibleMember
+		if m != nil && cluster.HasWitness(m.Topology()) {
 			_ = m.Cluster.AnnounceShutdown() // the witness waits for a new cluster then
 		}
 	}
@@ -299,9 +299,9 @@ func (s *shutdown) goesOn(ctx context.Context, h *handover, shards int, err erro
 		s.tell("Handed %s to the other nodes: nothing was lost.", count(int64(shards), "shard"))
 	case errors.Is(err, errGracefulRestart):
 		s.tell("Handed %s to the other nodes, until this one is started again: nothing was lost.", count(int64(shards), "shard"))
-	case errors.Is(err, cluster.ErrKept):
+	case errors.Is(err, cluster.ErrShardsRetained):
 		s.tell("What this node has is on its disk (%s), and is served again when it is started again.", count(s.g.keys(), "key"))
-	case errors.Is(err, catalog.NobodyLeft), errors.Is(err, errWitness), errors.Is(err, errNoHandover):
+	case errors.Is(err, catalog.NoEligibleMember), errors.Is(err, errWitness), errors.Is(err, errNoHandover):
 	case errors.Is(context.Cause(ctx), errAborted):
 		s.tell("The shutdown was aborted: this node goes on, with the shards that it still has.")
 		h.stays = true
@@ -331,7 +331,7 @@ func (s *shutdown) stay(m *member) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cancelLeaveTimeout)
 	defer cancel()
-	if err := m.Stay(ctx); err != nil {
+	if err := m.CancelLeave(ctx); err != nil {
 		s.tell("The cluster still takes this node for one that leaves (%v).", err)
 	}
 }
@@ -350,7 +350,7 @@ func (s *shutdown) leave(ctx context.Context, m *member, keeps bool) error {
 		case err := <-done:
 			return err
 		case <-ticker.C:
-			if left := m.Owned(); left != last {
+			if left := m.ShardCount(); left != last {
 				s.tellLeft(left, last == 0, m.Topology().LocalMember())
 				last = left
 			}

@@ -21,6 +21,6 @@ func setSlices(env *saga.Env) error {
 	if err != nil || n < 1 {
 		return fmt.Errorf("%s: %q is no number of elements", slicesVariable, text)
 	}
-	env.Slices = saga.Slices{Most: 1, Slice: n}
+	env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: n}
 	return nil
 }

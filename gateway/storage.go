@@ -128,7 +128,7 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 	s.lock = fs
 	s.power.begin(s)
 	s.power.options = persist.Options{
-		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.power.marks.Outlast, KeepHandedOff: true,
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.power.marks.AwaitNewPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("reading its data from the disk: %d MB", done>>20)) },
 	}
 	return s.read()
@@ -176,18 +176,18 @@ func Repair(dir string, look bool) ([]persist.Damage, error) {
 }
 
 // take returns what the disk has of a shard. It is coordinator.Options.Kept.
-func (s *storage) take(shard int) coordinator.Kept {
+func (s *storage) take(shard int) coordinator.RecoveredShard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.found == nil {
-		return coordinator.Kept{}
+		return coordinator.RecoveredShard{}
 	}
 	d, ok := s.found.Shards[shard]
 	if !ok {
-		return coordinator.Kept{}
+		return coordinator.RecoveredShard{}
 	}
 	delete(s.found.Shards, shard)
-	return coordinator.Kept{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Past: s.recoveredTxns}
+	return coordinator.RecoveredShard{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: s.recoveredTxns}
 }
 
 // ID implements cluster.Disk.
@@ -198,7 +198,7 @@ func (s *storage) ID() uint64 {
 }
 
 // Kept implements cluster.Disk.
-func (s *storage) Kept() (all []directory.StoredShard) {
+func (s *storage) StoredShards() (all []directory.StoredShard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, d := range s.found.Shards { // the order has no effect
@@ -208,7 +208,7 @@ func (s *storage) Kept() (all []directory.StoredShard) {
 }
 
 // SetAside implements cluster.Disk.
-func (s *storage) SetAside() (where string, err error) {
+func (s *storage) MoveAside() (where string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	where = filepath.Join(s.dir, setAsideDir+strconv.FormatInt(time.Now().UnixMilli(), 10))

@@ -58,14 +58,14 @@ func (g *Gateway) Follow(d *directory.Topology) {
 	if p, was, is := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
 		p.CloseLinks()
 	}
-	if g.Node.Follow(d) {
+	if g.Node.ApplyTopology(d) {
 		g.storage.power.follow(before, d)
 		g.hub.Follow(d)
 		g.Server.Copies.Follow(d)
 		g.peers.Update(d)
 		g.movers.follow(d)
 		g.Server.Relocated(before, d)
-		g.sagas.Stir()
+		g.sagas.Resend()
 		if p := g.storage.replication; p != nil {
 			p.Follow(d)
 		}

@@ -98,7 +98,7 @@ func (w *watchdog) publish() {
 	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // The settings accept only integers.
 	var stall cluster.Stall
 	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
-		stall = cluster.Stall{What: fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited), TimedOut: timedOut}
+		stall = cluster.Stall{Description: fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited), TimedOut: timedOut}
 	}
 	before := srv.Stall()
 	srv.SetStall(stall)
@@ -106,9 +106,9 @@ func (w *watchdog) publish() {
 	case log == nil:
 	case stall.TimedOut && !before.TimedOut:
 		log.Error("node is stalled beyond stall-timeout, and fails over if it can", "blocked", w.worst, "seconds", w.waited)
-	case stall.What != "" && before.What == "":
+	case stall.Description != "" && before.Description == "":
 		log.Warn("node is stalled and not ready", "blocked", w.worst, "seconds", w.waited)
-	case stall.What == "" && before.What != "":
+	case stall.Description == "" && before.Description != "":
 		log.Warn("node is making progress again")
 	}
 }

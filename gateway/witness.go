@@ -41,7 +41,7 @@ func (g *Gateway) QuorumWarning() string {
 		return ""
 	}
 	d := g.member.Topology()
-	if len(d.Members) != 2 || cluster.Witnessed(d) {
+	if len(d.Members) != 2 || cluster.HasWitness(d) {
 		return ""
 	}
 	needed := "one of them"

@@ -62,7 +62,7 @@ func TestVersions(t *testing.T) {
 		{"NEXTNODES"},
 	} {
 		v, err := next.ask(words...)
-		if err != nil || !strings.Contains(string(v.Text), strings.TrimPrefix(string(saga.ErrOlder), "ERR ")) {
+		if err != nil || !strings.Contains(string(v.Text), strings.TrimPrefix(string(saga.ErrUnsupported), "ERR ")) {
 			t.Errorf("%q: %s, %v", words, v.Text, err)
 		}
 		if got := next.order("EXISTS", here, there); got != "0" {

@@ -32,7 +32,7 @@ func (b base) Do(t *engine.Task) {
 }
 
 // Run implements coordinator.Base.
-func (b base) Run(shard int, f func(*engine.Engine)) {
+func (b base) RunOnShard(shard int, f func(*engine.Engine)) {
 	b.p.after(b.p.w.delay(), func() {
 		s := b.p.shard(shard)
 		s.take(func() {
@@ -50,11 +50,11 @@ func (b base) Spawn(s coordinator.Saga) {
 	tell := func(message any) {
 		b.p.after(0, func() {
 			if !s.Ended() {
-				b.p.turn(func() { s.Turn(message) })
+				b.p.turn(func() { s.Handle(message) })
 			}
 		})
 	}
-	b.p.after(b.p.w.delay(), func() { b.p.turn(func() { s.Run(tell) }) })
+	b.p.after(b.p.w.delay(), func() { b.p.turn(func() { s.Start(tell) }) })
 }
 
 // Log implements coordinator.Base.
@@ -64,7 +64,7 @@ func (b base) Log() *changelog.Log { return b.p.log }
 func (b base) Now() int64 { return b.p.clock() }
 
 // Panicked implements coordinator.Base.
-func (b base) Panicked(id engine.SagaID, p any) {
+func (b base) OnPanic(id engine.SagaID, p any) {
 	if p != any(crash{}) {
 		panic(p)
 	}
@@ -73,7 +73,7 @@ func (b base) Panicked(id engine.SagaID, p any) {
 }
 
 // Began implements coordinator.Base.
-func (b base) Began(id engine.SagaID, call *saga.Call, tickets []uint64) {
+func (b base) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
 	w, o := b.p.w, b.p.submitted[call]
 	switch len(tickets) {
 	case 0:
@@ -82,7 +82,7 @@ func (b base) Began(id engine.SagaID, call *saga.Call, tickets []uint64) {
 		o = b.p.tickets[tickets[0]]
 		if g := o.batch; g != nil { // which has failed, or left this call out
 			i := slices.Index(g.members, o)
-			o.apart = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.Apart
+			o.apart = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.RunSeparately
 		}
 		o.batch = nil
 		if o.moment != nil {
@@ -250,7 +250,7 @@ func (l links) at(to directory.MemberNumber, shard, db int, key []byte, f func(*
 	}
 	l.p.w.net.once(l.p.number, to, func() {
 		s.to.run(func() {
-			base{s.to}.Run(shard, func(e *engine.Engine) {
+			base{s.to}.RunOnShard(shard, func(e *engine.Engine) {
 				var k keyspace.Key
 				e.KS.Key(&k, db, key)
 				f(e, &k)
@@ -280,4 +280,4 @@ func (l links) Done(ticket uint64, out []byte) {
 }
 
 // On implements coordinator.Driver.
-func (l links) On(loop any) bool { return loop == any(l.p) }
+func (l links) IsLoop(loop any) bool { return loop == any(l.p) }

@@ -47,7 +47,7 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 	mine := &claim{op: o, call: call, b: b, since: c.w.now}
 	c.claim = mine
 	b.Waiter.Claim = mine.take
-	b.Anew = func() {
+	b.Retry = func() {
 		if c.claim == mine {
 			c.anew()
 		}

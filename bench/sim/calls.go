@@ -75,7 +75,7 @@ func (c *client) random() *op {
 		return c.w.ledger.next(c)
 	case c.w.o.Brief && c.w.rng.IntN(3) > 0:
 		return c.onBriefs()
-	case c.at.batcher.Waits() && c.w.rng.IntN(2) == 0:
+	case c.at.batcher.Pending() && c.w.rng.IntN(2) == 0:
 		return company[c.w.rng.IntN(len(company))](c)
 	}
 	for {

@@ -209,9 +209,9 @@ func (c *agreement) view() catalog.View {
 		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: n.p.reachesQuorum(), Match: 1})
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
-	v.Sign = func(m *catalog.Member) (catalog.Sign, bool) {
+	v.LastHeartbeat = func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
 		last, ok := l.heard[catalog.IncarnationRef{ID: m.ID, Incarnation: m.Incarnation}]
-		return catalog.Sign{Ago: w.now - last.at, MaxClusterVersion: catalog.ClusterVersion}, ok
+		return catalog.HeartbeatInfo{Age: w.now - last.at, MaxClusterVersion: catalog.ClusterVersion}, ok
 	}
 	return v
 }
@@ -227,9 +227,9 @@ func (c *agreement) heartbeat(p *process, seq uint64) {
 	switch says, epoch := l.leases.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case says == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
-	case c.state.Deposed(id, p.incarnation):
+	case c.state.Superseded(id, p.incarnation):
 		answer(func() { p.node.crash(w.delay()) }) // it starts anew
-	case says == catalog.Stranger && !p.dead:
+	case says == catalog.UnknownIncarnation && !p.dead:
 		c.join(p)
 	}
 }
@@ -241,11 +241,11 @@ func (c *agreement) join(p *process) {
 	e.GetJoin().Ended = p.lastEnded()
 	for i := range w.o.Setup.shards {
 		if kept, ok := p.kept[i]; ok {
-			catalog.Keep(e, []directory.StoredShard{{Shard: i, Epoch: kept.Epoch, MoveID: kept.Move}})
+			catalog.AddStoredShards(e, []directory.StoredShard{{Shard: i, Epoch: kept.Epoch, MoveID: kept.Move}})
 		}
 	}
-	catalog.RestartInfo{Boot: n.boot, Rewound: n.rewound}.AddTo(e)
-	first := c.state.Before(e, c.view())
+	catalog.RestartInfo{BootID: n.boot, TruncatedAt: n.rewound}.AddTo(e)
+	first := c.state.Prerequisite(e, c.view())
 	switch {
 	case first.GetRewind() == nil && c.state.MustAwaitPeers(e, c.view()):
 	case first != nil:

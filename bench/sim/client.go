@@ -166,7 +166,7 @@ func toArgs(words []string) [][]byte {
 // call makes what a gateway submits.
 func (w *World) call(o *op, info *command.Info) *saga.Call {
 	call := &saga.Call{
-		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Waited: o.again,
+		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Resumed: o.again,
 	}
 	for _, q := range o.queue {
 		call.Queue = append(call.Queue, saga.Queued{Cmd: w.infoOf(q), Args: toArgs(q)})

@@ -43,8 +43,8 @@ func (n *node) freeze() {
 	ms, p := n.w.between(50, pauseMost), n.p
 	n.w.Stats.Freezes++
 	p.thawed = n.w.now + ms
-	n.apartUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseTime) // so that it does not hear of a takeover at once
-	n.w.after(ms, func() {                                      // before all that waits for the end of the pause
+	n.apartUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseDuration) // so that it does not hear of a takeover at once
+	n.w.after(ms, func() {                                          // before all that waits for the end of the pause
 		n.skew, n.missed = n.skew-ms, n.missed+ms
 	})
 	n.pause(ms)
@@ -54,5 +54,5 @@ func (n *node) freeze() {
 // need not be of one moment.
 func (o *op) mayBeStale() bool {
 	p, m := o.at, cmp.Or(o.batch, o).moment
-	return p.w.now < p.thawed+2*catalog.LeaseTime && m != nil && !m.wrote && !o.waits
+	return p.w.now < p.thawed+2*catalog.LeaseDuration && m != nil && !m.wrote && !o.waits
 }

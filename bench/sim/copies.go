@@ -147,21 +147,21 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 		p.promoted = map[directory.IncarnationID]*coordinator.RecoveredState{}
 	}
 	p.promoted[of] = r
-	r.Revive(p.sagas)
-	r.Keep(p.env.Topology.Load(), of)
+	r.RestoreParticipants(p.sagas)
+	r.DiscardUnassigned(p.env.Topology.Load(), of)
 	return r
 }
 
 // takeOver opens a shard with what a process of another node had; false: that had nothing.
 func (s *shardNode) openPromoted(assigned *directory.Assignment) bool {
 	p := s.p
-	kept := p.recoveredState(assigned.PromotedFrom).Take(s.index)
-	defer kept.Past.Came(s.index)
+	kept := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
+	defer kept.Txns.ShardDone(s.index)
 	if kept.Data == nil || !assigned.Matches(kept.StoredShard) {
 		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, kept.StoredShard)
 		return false
 	}
 	s.adopt(assigned, kept.Data)
-	s.restore(kept.Past)
+	s.restore(kept.Txns)
 	return true
 }

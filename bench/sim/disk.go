@@ -200,7 +200,7 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 	}
 	its := p.has(s.index, assigned)
 	delete(p.kept, s.index)
-	defer p.recoveredTxns.Came(s.index)
+	defer p.recoveredTxns.ShardDone(s.index)
 	if !its {
 		kept.KS.Close()
 		return false
@@ -213,7 +213,7 @@ func (s *shardNode) revive(assigned *directory.Assignment) bool {
 // restore gives a shard its prepared sagas back.
 func (s *shardNode) restore(past *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
-	if err := past.Restore(s.index, s.engine); err != nil {
+	if err := past.RestoreShard(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
 	if !s.p.deposed { // what those have set or deleted ends with them
@@ -229,7 +229,7 @@ func (s *storage) drop(index int) {
 		delete(s.kept, index)
 		kept.KS.Close()
 		s.p.shard(index).engine.Changelog().Close()
-		s.recoveredTxns.Came(index)
+		s.recoveredTxns.ShardDone(index)
 	}
 }
 

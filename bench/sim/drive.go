@@ -72,7 +72,7 @@ func newDrive(p *process, o *persist.Options) *drive {
 	o.FS, o.Driver, o.Policy, o.SegmentSize = d.files, d, d.faults.Policy, segmentBytes
 	o.Outcomes = func() []changelog.Saga { return p.sagas.Outcomes() }
 	if p.w.ledger != nil {
-		o.AwaitRecoveryPoint = func(ctx context.Context) error { return p.recoveryPoints.Outlast(ctx) }
+		o.AwaitRecoveryPoint = func(ctx context.Context) error { return p.recoveryPoints.AwaitNewPoint(ctx) }
 	}
 	if names, _ := p.node.disk.List(); slices.ContainsFunc(names, isCheckpoint) {
 		p.w.Stats.Resumed++

@@ -89,7 +89,7 @@ func isError(text string, any ...reply.Error) bool {
 
 // saysNothingDone tells whether the reply promises that nothing was done.
 func saysNothingDone(text string) bool {
-	return isError(text, saga.ErrUndone, saga.ErrDown, errNodeDown, errNodeBusy, errFenced)
+	return isError(text, saga.ErrRolledBack, saga.ErrDown, errNodeDown, errNodeBusy, errFenced)
 }
 
 func saysUnknown(text string) bool { return isError(text, saga.ErrUnknown, errOutcome, errGivenUp) }

@@ -107,10 +107,10 @@ func (j *jobs) poll(ctx context.Context, most time.Duration, done func() bool) (
 }
 
 // Last implements marks.Catalog.
-func (j *jobs) Last() catalog.RecoveryPoint { return j.p.w.arbiter.real.state.LastRecoveryPoint() }
+func (j *jobs) LastPoint() catalog.RecoveryPoint { return j.p.w.arbiter.real.state.LastRecoveryPoint() }
 
 // Set implements marks.Catalog.
-func (j *jobs) Set(ctx context.Context, next catalog.RecoveryPoint) error {
+func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 	w, answered := j.p.w, false
 	for ctx.Err() == nil && !answered {
 		w.arbiter.real.propose(j.p, catalog.NewRecoveryPoint(next), func(catalog.Result) { answered = true })

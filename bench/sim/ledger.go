@@ -35,7 +35,7 @@ type entry struct {
 }
 
 type recoveryPointRecord struct {
-	positions []catalog.Position
+	positions []catalog.LogPosition
 	began     int64
 }
 

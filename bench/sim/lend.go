@@ -93,7 +93,7 @@ func (p *process) tickGracefulRestart() {
 // spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
 func (p *process) mayStop() bool {
 	return p.w.arbiter.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.partners, func(o *replicaSender) bool {
-		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseTime/2))
+		return o.gates && (!o.inSync || o.silent() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseDuration/2))
 	})
 }
 
@@ -206,7 +206,7 @@ func (g *switchover) tick(p *process) {
 		g.to.broken = true
 	case g.step == proposing && g.until == 0:
 		g.until = w.now + askAgain
-		c.propose(p, catalog.NewHandOver(c.known(p, p.number), g.to.incarnation(), g.shards, g.lent), func(r catalog.Result) {
+		c.propose(p, catalog.NewSwitchover(c.known(p, p.number), g.to.incarnation(), g.shards, g.lent), func(r catalog.Result) {
 			switch {
 			case r.Refused == catalog.Accepted:
 				g.over, g.until = r.Epoch, w.now+forever

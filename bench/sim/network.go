@@ -203,7 +203,9 @@ func (n *node) mayFail() bool {
 		return true
 	}
 	if n.w.o.Whole { // the next may fail as soon as the last one's shards have copies again
-		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool { return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseTime/2) })
+		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool {
+			return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseDuration/2)
+		})
 	}
 	for _, o := range n.w.nodes[1:] {
 		if o != n && n.w.now < o.illUntil {

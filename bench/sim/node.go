@@ -78,22 +78,22 @@ func (n *node) start() {
 		moves:  make([]*move, w.o.Setup.shards),
 		reach:  reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
-	p.env.Pulse.Clock = func() int64 { return w.now - n.missed }
-	p.env.Pulse.Fenced = func() bool { return !p.serving() }
+	p.env.Liveness.Clock = func() int64 { return w.now - n.missed }
+	p.env.Liveness.Fenced = func() bool { return !p.serving() }
 	if w.o.Slices {
-		p.env.Slices = saga.Slices{Most: 1, Slice: 2}
+		p.env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: 2}
 	}
 	p.open(p)
 	p.sagas = coordinator.New(p.env, base{p})
 	n.sagas = append(n.sagas, p.sagas)
 	p.sagas.SetPeers(links{p})
 	if p.recoveredTxns != nil {
-		p.recoveredTxns.Revive(p.sagas)
+		p.recoveredTxns.RestoreParticipants(p.sagas)
 	}
 	p.batcher = p.sagas.NewBatcher()
 	n.p = p
 	w.trace("node %d starts process %d", n.number, p.incarnation)
-	w.after(w.delay(), func() { p.every(catalog.HeartbeatEvery, p.heartbeat) })
+	w.after(w.delay(), func() { p.every(catalog.HeartbeatInterval, p.heartbeat) })
 	p.every(machineTick, func() {
 		if p.sagas.Tick(p.clock()); !p.serving() {
 			p.fence()
@@ -229,7 +229,7 @@ func (p *process) fence() {
 func (p *process) renew(change func(*catalog.Lease)) {
 	lapsed := !p.lease.Valid(p.node.monotonic())
 	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
-		p.env.Pulse.Lapsed()
+		p.env.Liveness.LeaseRegained()
 		for _, c := range p.w.clients {
 			if c.at == p && c.claim != nil {
 				c.anew()

@@ -9,7 +9,7 @@ type reach struct {
 }
 
 // Unreached implements coordinator.Peers.
-func (l links) Unreached(to directory.MemberNumber) int64 {
+func (l links) UnreachableMillis(to directory.MemberNumber) int64 {
 	if l.p.peers[to] != nil || l.p.lost[to] == 0 {
 		return 0
 	}

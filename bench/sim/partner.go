@@ -69,7 +69,7 @@ func (p *process) tickReplication() {
 	}
 	for _, o := range slices.Clone(p.partners) {
 		m := d.Member(o.at.Member)
-		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.Dispensable(d, m, ready); {
+		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.CanDropReplica(d, m, ready); {
 		case m.IncarnationID != o.at.IncarnationID: // the catalog has dropped it with its process
 			o.end()
 		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
@@ -202,7 +202,7 @@ func (o *replicaSender) tell(all []directory.StoredShard) {
 	all = slices.DeleteFunc(all, func(k directory.StoredShard) bool {
 		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
 	})
-	c.propose(p, catalog.NewCovered(me, all), nil)
+	c.propose(p, catalog.NewMarkReplicated(me, all), nil)
 }
 
 func (o *replicaSender) incarnation() catalog.IncarnationRef {

@@ -42,7 +42,7 @@ func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
 }
 
 // Keep implements marks.Disk.
-func (m marked) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) {
+func (m marked) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
 	m.p.log.Flush()
 	return false, m.p.store.Sync()
 }
@@ -61,27 +61,27 @@ func (c *agreement) startRecoveryPoint() {
 	w, d := c.w, &c.w.arbiter.topo
 	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
-	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, Layout: d.LayoutVersion()}
+	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
-		m.ask(marks.StepLook)
+		m.ask(marks.StepProbe)
 	}
 }
 
 // ask asks all nodes for a step. The attempt goes on if all answer, and none with an error.
 func (m *marking) ask(step int) {
-	w, positions, left := m.c.w, make([]catalog.Position, len(m.nodes)), len(m.nodes)
+	w, positions, left := m.c.w, make([]catalog.LogPosition, len(m.nodes)), len(m.nodes)
 	for i, member := range m.nodes {
 		p, r := w.arbiter.run[member.IncarnationID], m.request
 		if r.Step, r.To = step, member.IncarnationID; p == nil {
 			return
 		}
 		remote(m.by, p, p.drive.job(func() {
-			a, err := p.recoveryPoints.Answer(context.Background(), r)
+			a, err := p.recoveryPoints.Handle(context.Background(), r)
 			if p.release(); err != nil {
 				return
 			}
 			remote(p, m.by, func() {
-				positions[i] = catalog.Position{IncarnationID: member.IncarnationID, Position: a.Position, Boot: a.Boot}
+				positions[i] = catalog.LogPosition{IncarnationID: member.IncarnationID, Position: a.Position, BootID: a.Boot}
 				if left--; left == 0 {
 					m.onResponses(step, positions)
 				}
@@ -100,13 +100,13 @@ func remote(from, to *process, f func()) {
 	w.after(ms, func() { w.net.once(from.number, to.number, func() { to.run(f) }) })
 }
 
-func (m *marking) onResponses(step int, positions []catalog.Position) {
+func (m *marking) onResponses(step int, positions []catalog.LogPosition) {
 	switch step {
-	case marks.StepLook:
+	case marks.StepProbe:
 		m.ask(marks.StepHold)
 	case marks.StepHold:
 		m.request.Mark.Positions = positions
-		m.ask(marks.StepKeep)
+		m.ask(marks.StepSync)
 	default:
 		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Mark.Positions, began: m.began}
 		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Mark), nil)
@@ -118,7 +118,7 @@ func (w *World) blackout() {
 	c := w.arbiter.real
 	last := c.state.LastRecoveryPoint()
 	for _, m := range w.arbiter.topo.Members {
-		if p := w.nodes[m.Number].p; last.Of(m.IncarnationID).Boot != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
+		if p := w.nodes[m.Number].p; last.PositionOf(m.IncarnationID).BootID != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
 			return
 		}
 	}

@@ -15,7 +15,7 @@ const maxBatchDelay = 50
 // that for long.
 func (p *process) submit(o *op, call *saga.Call) {
 	call.Post = func(f func()) { p.after(p.w.delay(), f) }
-	if call.Block != nil || !p.env.Hurries(call) || p.w.rng.IntN(3) == 0 {
+	if call.Block != nil || !p.env.LoopSafe(call) || p.w.rng.IntN(3) == 0 {
 		p.submitted[call] = o
 		p.sagas.Submit(nil, call, func() { p.replied(o, string(call.Out.Buf)) })
 		return
@@ -28,7 +28,7 @@ func (p *process) submit(o *op, call *saga.Call) {
 			p.sagas.Drive(links{p}, ticket, call, call.Post)
 		}
 	})
-	if p.batcher.Waits() {
+	if p.batcher.Pending() {
 		p.after(p.w.rng.Int64N(maxBatchDelay), p.flushBatches)
 	}
 }
@@ -36,10 +36,10 @@ func (p *process) submit(o *op, call *saga.Call) {
 // group is the end of a turn of the loop.
 func (p *process) flushBatches() {
 	if !p.serving() {
-		p.batcher.Refuse(errFenced)
+		p.batcher.Reject(errFenced)
 		return
 	}
-	if p.turn(func() { p.batcher.Begin(p.clock()) }); p.batcher.Waits() {
+	if p.turn(func() { p.batcher.StartReady(p.clock()) }); p.batcher.Pending() {
 		p.after(p.w.rng.Int64N(maxBatchDelay), p.flushBatches)
 	}
 }

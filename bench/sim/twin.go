@@ -19,7 +19,7 @@ type twin struct {
 	replaced   bool   // its member is on another machine now
 	apartUntil int64  // so long it has no connection to the catalog
 	beside     uint64 // the incarnation that was started while the one before lived
-	reign      catalog.Reign
+	reign      catalog.LeaderTenure
 }
 
 // replace starts a member anew, and lets its old process live.

@@ -157,7 +157,7 @@ const stalledStopTimeout = 30 * time.Second
 // neither serves nor exits is not restarted by its supervisor.
 func stopNode(g *gateway.Gateway) error {
 	stall := g.Server.Stall()
-	if stall.What == "" {
+	if stall.Description == "" {
 		g.Stop()
 		return nil
 	}
@@ -170,7 +170,7 @@ func stopNode(g *gateway.Gateway) error {
 	case <-stopped:
 		return nil
 	case <-time.After(stalledStopTimeout):
-		return fmt.Errorf("this node cannot stop cleanly, because %s: start it again", stall.What)
+		return fmt.Errorf("this node cannot stop cleanly, because %s: start it again", stall.Description)
 	}
 }
 

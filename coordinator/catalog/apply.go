@@ -19,7 +19,7 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	if err != nil {
 		return Result{Epoch: s.epoch, Refused: Malformed}
 	}
-	r := s.change(e)
+	r := s.dispatch(e)
 	if r.Changed {
 		s.epoch++
 		s.pruneSurvivingReplicas()
@@ -30,66 +30,66 @@ func (s *State) Apply(index uint64, data []byte) Result {
 
 // Preview returns the result of an entry that sets settings or loads a script, if applying it now would change
 // nothing. Clients can repeat such entries at will, and they can be large, so they are kept out of the log.
-func (s *State) Preview(e *Entry) (r Result, unchanged bool) {
+func (s *State) Preview(e *Entry) (r Result, noop bool) {
 	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil {
 		return Result{}, false
 	}
 	trial := *s
 	trial.settings, trial.scripts = slices.Clone(s.settings), slices.Clone(s.scripts)
-	r = trial.change(e)
+	r = trial.dispatch(e)
 	r.Epoch = s.epoch
 	return r, !r.Changed
 }
 
 // change carries out the entry. It makes all checks before it changes anything.
-func (s *State) change(e *Entry) Result {
+func (s *State) dispatch(e *Entry) Result {
 	if b, ok := e.GetChange().(*troupev1.CatalogEntry_Bootstrap); ok {
-		return s.bootstrap(b.Bootstrap)
+		return s.applyBootstrap(b.Bootstrap)
 	}
 	if s.clusterID == "" {
 		return refuse(NoCluster)
 	}
 	switch c := e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Lead:
-		return s.lead(c.Lead)
+		return s.applyLead(c.Lead)
 	case *troupev1.CatalogEntry_Join:
-		return s.join(c.Join)
+		return s.applyJoin(c.Join)
 	case *troupev1.CatalogEntry_Down:
-		return s.down(c.Down)
+		return s.applyDown(c.Down)
 	case *troupev1.CatalogEntry_Up:
-		return s.up(c.Up)
+		return s.applyUp(c.Up)
 	case *troupev1.CatalogEntry_Leaving:
-		return s.leaving(c.Leaving)
+		return s.applyLeaving(c.Leaving)
 	case *troupev1.CatalogEntry_Stay:
-		return s.stay(c.Stay)
+		return s.applyStay(c.Stay)
 	case *troupev1.CatalogEntry_Left:
-		return s.left(c.Left)
+		return s.applyLeft(c.Left)
 	case *troupev1.CatalogEntry_Forget:
 		return s.applyRemove(c.Forget)
 	case *troupev1.CatalogEntry_MoveBegin:
-		return s.moveBegin(c.MoveBegin)
+		return s.applyMoveBegin(c.MoveBegin)
 	case *troupev1.CatalogEntry_MoveCommit:
-		return s.moveCommit(c.MoveCommit)
+		return s.applyMoveCommit(c.MoveCommit)
 	case *troupev1.CatalogEntry_MoveAbort:
-		return s.moveAbort(c.MoveAbort)
+		return s.applyMoveAbort(c.MoveAbort)
 	case *troupev1.CatalogEntry_Settings:
-		return s.set(c.Settings.GetSettings())
+		return s.applySettings(c.Settings.GetSettings())
 	case *troupev1.CatalogEntry_SettingsSwap:
 		return s.applySettingsSwap(c.SettingsSwap)
 	case *troupev1.CatalogEntry_ScriptLoad:
-		return s.loadScript(c.ScriptLoad)
+		return s.applyScriptLoad(c.ScriptLoad)
 	case *troupev1.CatalogEntry_ScriptFlush:
-		return s.flushScripts()
+		return s.applyScriptFlush()
 	case *troupev1.CatalogEntry_FunctionSwap:
 		return s.applyFunctionSwap(c.FunctionSwap)
 	case *troupev1.CatalogEntry_Balance:
-		return s.balance(c.Balance)
+		return s.applyBalance(c.Balance)
 	case *troupev1.CatalogEntry_CopyAdd:
 		return s.applyReplicaAdd(c.CopyAdd)
 	case *troupev1.CatalogEntry_CopyDrop:
 		return s.applyReplicaDrop(c.CopyDrop)
 	case *troupev1.CatalogEntry_Covered:
-		return s.covered(c.Covered)
+		return s.applyMarkReplicated(c.Covered)
 	case *troupev1.CatalogEntry_TakeOver:
 		return s.applyFailover(c.TakeOver)
 	case *troupev1.CatalogEntry_Raise:
@@ -103,16 +103,16 @@ func (s *State) change(e *Entry) Result {
 	case *troupev1.CatalogEntry_Rewind:
 		return s.applyTruncate(c.Rewind)
 	case *troupev1.CatalogEntry_AcknowledgeLoss:
-		return s.acknowledgeLoss(c.AcknowledgeLoss)
+		return s.applyAcknowledgeLoss(c.AcknowledgeLoss)
 	}
 	return refuse(Malformed)
 }
 
-func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
+func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	id, name, shards := string(e.GetClusterId()), string(e.GetCluster()), e.GetShards()
 	switch {
 	case s.clusterID == id && id != "":
-		return same()
+		return unchanged()
 	case s.clusterID != "":
 		return refuse(OtherCluster)
 	case !isID(id) || len(name) > MaxText || shards < 1 || shards > MaxShards:
@@ -123,12 +123,12 @@ func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
 		return refuse(Malformed)
 	}
 	m.Number, m.IncarnationID = 1, s.nextIncarnationID()
-	s.clusterID, s.cluster, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
+	s.clusterID, s.clusterName, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
 	s.shards = make([]shard, shards)
 	for i := range s.shards {
 		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].SinceEpoch = m.Number, 1, 1
 	}
-	if r := s.set(e.GetSettings()); r.Refused != Accepted {
+	if r := s.applySettings(e.GetSettings()); r.Refused != Accepted {
 		*s = State{applied: s.applied}
 		return r
 	}
@@ -136,20 +136,20 @@ func (s *State) bootstrap(e *troupev1.CatalogBootstrap) Result {
 }
 
 // lead opens a leader's term.
-func (s *State) lead(e *troupev1.CatalogLead) Result {
+func (s *State) applyLead(e *troupev1.CatalogLead) Result {
 	switch term := e.GetTerm(); {
 	case term < s.term || term == 0:
 		return refuse(StaleTerm)
 	case term == s.term:
-		return same()
+		return unchanged()
 	}
 	s.term = e.GetTerm()
 	return changed()
 }
 
-func (s *State) balance(e *troupev1.CatalogBalance) Result {
+func (s *State) applyBalance(e *troupev1.CatalogBalance) Result {
 	if s.paused == e.GetPaused() {
-		return same()
+		return unchanged()
 	}
 	s.paused = e.GetPaused()
 	return changed()

@@ -4,9 +4,9 @@ import "github.com/troupedb/troupe/actors/directory"
 
 const (
 	// proposeAgain is after how many milliseconds without an effect a proposal is repeated, as it may be lost.
-	proposeAgain = 1000
+	reproposeInterval = 1000
 	// heardWithin is how old a node's last heartbeat may be for the node to be called up. Three may be lost.
-	heardWithin = 4 * HeartbeatEvery
+	maxHeartbeatAge = 4 * HeartbeatInterval
 )
 
 // Answer is the answer to a heartbeat.
@@ -15,11 +15,11 @@ type HeartbeatResponse uint8
 // The answers to a heartbeat.
 const (
 	// Wait: no answer. The node will send the next heartbeat in time.
-	Wait HeartbeatResponse = iota
+	NoResponse HeartbeatResponse = iota
 	// Ack: the heartbeat renews the lease.
 	Ack
 	// Stranger: the catalog does not know this member, or this incarnation of it. The node has to join.
-	Stranger
+	UnknownIncarnation
 )
 
 // Arbiter is the leader's end of the leases. Its zero value is for a node that does not lead.
@@ -29,26 +29,26 @@ const (
 // acknowledges none at all before the state has this leader's term, after which proposals of earlier terms are
 // refused.
 type LeaseManager struct {
-	term  uint64 // 0: not the leader
-	led   int64  // when the term was proposed, 0: never
-	books map[string]*book
+	term           uint64 // 0: not the leader
+	leadProposedAt int64  // when the term was proposed, 0: never
+	leases         map[string]*leaseState
 }
 
 // book is what the leader knows of an incarnation of a member.
-type book struct {
-	incarnation uint64
-	acked       int64 // time of the last acknowledgement
-	heard       int64 // time of the last heartbeat
-	doomed      bool  // Down is proposed, and not carried out yet
-	down        bool  // in the state, when that was last seen
-	proposed    int64 // time of the last proposal of Down or Up, 0: none since the state changed
+type leaseState struct {
+	incarnation  uint64
+	ackedAt      int64 // time of the last acknowledgement
+	heartbeatAt  int64 // time of the last heartbeat
+	downProposed bool  // Down is proposed, and not carried out yet
+	down         bool  // in the state, when that was last seen
+	proposedAt   int64 // time of the last proposal of Down or Up, 0: none since the state changed
 }
 
 // BecomeLeader starts a term. For each member, a former leader's last acknowledgement counts as one of now.
 func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
-	*a = LeaseManager{term: term, books: map[string]*book{}}
+	*a = LeaseManager{term: term, leases: map[string]*leaseState{}}
 	for i := range s.members {
-		a.book(&s.members[i], now)
+		a.leaseOf(&s.members[i], now)
 	}
 }
 
@@ -56,17 +56,17 @@ func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
 func (a *LeaseManager) StepDown() { *a = LeaseManager{} }
 
 // book returns the book of m, updated from the state.
-func (a *LeaseManager) book(m *Member, now int64) *book {
-	b := a.books[m.ID]
+func (a *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
+	b := a.leases[m.ID]
 	if b == nil || b.incarnation != m.Incarnation {
-		b = &book{incarnation: m.Incarnation, acked: now, heard: now - heardWithin}
-		a.books[m.ID] = b
+		b = &leaseState{incarnation: m.Incarnation, ackedAt: now, heartbeatAt: now - maxHeartbeatAge}
+		a.leases[m.ID] = b
 	}
 	switch down := m.State == directory.Down; {
 	case down && !b.down:
-		b.down, b.doomed, b.proposed = true, false, 0
+		b.down, b.downProposed, b.proposedAt = true, false, 0
 	case !down && b.down:
-		b.down, b.proposed, b.acked = false, 0, now
+		b.down, b.proposedAt, b.ackedAt = false, 0, now
 	}
 	return b
 }
@@ -75,18 +75,18 @@ func (a *LeaseManager) book(m *Member, now int64) *book {
 // must have confirmed that it still leads, and applied all that was committed (ReadIndex).
 func (a *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
 	if a.term == 0 || a.term != s.term {
-		return Wait
+		return NoResponse
 	}
 	m := s.ByID(id)
 	if m == nil || m.Incarnation != incarnation {
-		return Stranger
+		return UnknownIncarnation
 	}
-	b := a.book(m, now)
-	b.heard = now
-	if b.doomed || b.down {
-		return Wait
+	b := a.leaseOf(m, now)
+	b.heartbeatAt = now
+	if b.downProposed || b.down {
+		return NoResponse
 	}
-	b.acked = now
+	b.ackedAt = now
 	return Ack
 }
 
@@ -97,24 +97,24 @@ func (a *LeaseManager) Tick(s *State, loads *Loads, now, at int64) (propose []*E
 	case a.term == 0 || a.term < s.term || s.clusterID == "":
 		return nil
 	case a.term > s.term:
-		if a.led != 0 && now-a.led < proposeAgain {
+		if a.leadProposedAt != 0 && now-a.leadProposedAt < reproposeInterval {
 			return nil
 		}
-		a.led = now
+		a.leadProposedAt = now
 		return []*Entry{NewLead(a.term)}
 	}
 	for i := range s.members {
 		m := &s.members[i]
-		b := a.book(m, now)
-		if b.proposed != 0 && now-b.proposed < proposeAgain {
+		b := a.leaseOf(m, now)
+		if b.proposedAt != 0 && now-b.proposedAt < reproposeInterval {
 			continue
 		}
 		switch {
-		case b.down && now-b.heard < heardWithin:
-			b.proposed = now
+		case b.down && now-b.heartbeatAt < maxHeartbeatAge:
+			b.proposedAt = now
 			propose = append(propose, NewUp(m, a.term, at))
-		case !b.down && (b.doomed || now-b.acked >= DownAfter):
-			b.doomed, b.proposed = true, now
+		case !b.down && (b.downProposed || now-b.ackedAt >= DownAfter):
+			b.downProposed, b.proposedAt = true, now
 			propose = append(propose, NewDown(m, a.term, loads.Keys(s, m.Number), at))
 		}
 	}

@@ -33,22 +33,22 @@ func (s *State) check() error {
 }
 
 func (s *State) checkMembers() error {
-	ids, rafts, incarnations := map[string]bool{}, map[uint64]bool{}, map[directory.IncarnationID]bool{}
+	ids, raftIDs, incarnations := map[string]bool{}, map[uint64]bool{}, map[directory.IncarnationID]bool{}
 	for i := range s.members {
 		m := &s.members[i]
 		switch {
 		case m.Number < 1 || m.Number > MaxMembers || i > 0 && m.Number <= s.members[i-1].Number:
 			return fmt.Errorf("member %d: its number is out of order", m.Number)
-		case ids[m.ID] || rafts[m.RaftID]:
+		case ids[m.ID] || raftIDs[m.RaftID]:
 			return fmt.Errorf("member %d: its identity is another's", m.Number)
 		case m.IncarnationID == 0 || incarnations[m.IncarnationID]:
 			return fmt.Errorf("member %d: its process has the number of another's, or none", m.Number)
-		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.Owned(m.Number) > 0):
+		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.ShardCount(m.Number) > 0):
 			return fmt.Errorf("member %d: it has no process, or the change of its copies is to come", m.Number)
-		case m.turned > s.epoch || len(m.past) > pastIncarnations || slices.Contains(m.past, m.Incarnation):
+		case m.livenessEpoch > s.epoch || len(m.pastIncarnations) > maxPastIncarnations || slices.Contains(m.pastIncarnations, m.Incarnation):
 			return fmt.Errorf("member %d: its incarnation or state makes no sense", m.Number)
 		}
-		ids[m.ID], rafts[m.RaftID], incarnations[m.IncarnationID] = true, true, true
+		ids[m.ID], raftIDs[m.RaftID], incarnations[m.IncarnationID] = true, true, true
 	}
 	if err := s.checkReplicas(); err != nil {
 		return err
@@ -71,8 +71,8 @@ func (s *State) checkReplicas() error {
 				ended = true
 				continue
 			}
-			switch by := s.ByNumber(c.Member); {
-			case ended || by == nil || by == m || by.IncarnationID != c.IncarnationID || by.Incarnation == 0 || by.Witness ||
+			switch replica := s.ByNumber(c.Member); {
+			case ended || replica == nil || replica == m || replica.IncarnationID != c.IncarnationID || replica.Incarnation == 0 || replica.Witness ||
 				slices.Contains(m.InSync[:at], c):
 				return fmt.Errorf("member %d: the copy at %d makes no sense", m.Number, c.Member)
 			}

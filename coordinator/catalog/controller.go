@@ -14,17 +14,17 @@ const (
 	// several nodes that start one after the other cause one round of moves, and a restart of one causes none.
 	settleTime = 3000
 	// loadTime is the time between moves for load, so that the measured loads follow the last moves.
-	loadTime = 60_000
+	loadMoveInterval = 60_000
 	// slopeTime is how long the load must have been uneven without a break before shards are moved for it.
 	// Members report their loads at different times, seconds apart. So while data is deleted and written anew,
 	// loads seem uneven that are not.
-	slopeTime = 10_000
+	sizeImbalanceTime = 10_000
 	// busyTime is slopeTime for uneven numbers of commands. A short burst would be over before its shards have moved.
-	busyTime = 30_000
+	opsImbalanceTime = 30_000
 	// voterPatience is how long a voter may be down before another member replaces it.
 	voterReplaceTimeout = 5000
 	// farewell is how long a learner that has left the cluster stays in the raft group, so that it learns of that.
-	farewell = 2000
+	learnerRemovalDelay = 2000
 )
 
 const (
@@ -36,9 +36,9 @@ const (
 	MaxMoves = 4
 	// leastSlope is by how much the loads of two members may differ, in LoadUnits, before shards are moved for
 	// it: 64 MiB. A smaller difference is not worth a move, for which clients wait.
-	leastSlope = 64 << 20 / LoadUnit
+	minSizeImbalance = 64 << 20 / LoadUnit
 	// caughtUp is by how many entries a learner may lag behind and still become a voter.
-	caughtUp = 64
+	maxLearnerLag = 64
 )
 
 // View is what the controller sees besides the state.
@@ -51,12 +51,12 @@ type View struct {
 	Loads *Loads
 	At    int64 // Unix milliseconds, for entries
 	// Sign returns what m's present process has said of itself last; false: nothing. nil: all have just been heard.
-	Sign func(m *Member) (Sign, bool)
+	LastHeartbeat func(m *Member) (HeartbeatInfo, bool)
 }
 
 // Sign is what the leader knows of a process from its last heartbeat.
-type Sign struct {
-	Ago               int64  // milliseconds
+type HeartbeatInfo struct {
+	Age               int64  // milliseconds
 	MaxClusterVersion uint32 // the newest cluster version that the process supports
 }
 
@@ -81,8 +81,8 @@ type Action interface{ String() string }
 
 // Propose proposes an entry for the log.
 type Propose struct {
-	Entry *Entry
-	what  string
+	Entry       *Entry
+	description string
 }
 
 // ConfKind is a kind of change of the group's configuration.
@@ -104,7 +104,7 @@ type ConfChange struct {
 // Transfer hands the leadership to another voter.
 type Transfer struct{ RaftID uint64 }
 
-func (p Propose) String() string { return p.what }
+func (p Propose) String() string { return p.description }
 
 func (c ConfChange) String() string {
 	return [...]string{"add learner ", "add voter ", "remove "}[c.Kind] + fmt.Sprint(c.RaftID)
@@ -115,20 +115,20 @@ func (t Transfer) String() string { return fmt.Sprint("transfer to ", t.RaftID) 
 // Controller decides what the cluster does next. It knows only the present state, and since when it has seen
 // it. Each term of a leader has a new one.
 type Controller struct {
-	members   []standing
-	changedAt int64
-	loadedAt  int64
-	loaded    bool
-	slopedAt  int64 // since when the plan has had moves for load, if sloped
-	sloped    bool
-	downSince map[uint64]int64 // by raft id
-	strangers map[uint64]int64 // raft ids of no member, since when
-	issued    map[string]int64 // times of actions
-	begun     []begun
+	members          []memberState
+	membersChangedAt int64
+	lastLoadMoveAt   int64
+	movedForLoad     bool
+	imbalancedSince  int64 // since when the plan has had moves for load, if sloped
+	imbalanced       bool
+	downSince        map[uint64]int64 // by raft id
+	nonMemberSince   map[uint64]int64 // raft ids of no member, since when
+	issuedAt         map[string]int64 // times of actions
+	proposedMoves    []proposedMove
 }
 
 // standing is the part of the state that must not change for settleTime.
-type standing struct {
+type memberState struct {
 	number      directory.MemberNumber
 	incarnation uint64
 	state       directory.State
@@ -138,7 +138,7 @@ type standing struct {
 // NewController returns a controller for a leader whose term begins now.
 func NewController(now int64) *Controller {
 	return &Controller{
-		changedAt: now, downSince: map[uint64]int64{}, strangers: map[uint64]int64{}, issued: map[string]int64{},
+		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
 	}
 }
 
@@ -149,53 +149,53 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 		return nil
 	}
 	c.observe(s, v)
-	if a := c.voters(s, v); a != nil {
+	if a := c.nextConfChange(s, v); a != nil {
 		actions = append(actions, a)
 	}
-	actions = append(actions, c.farewells(s, v)...)
+	actions = append(actions, c.removeDrainedMembers(s, v)...)
 	actions = append(actions, failoverActions(s, v)...)
 	actions = append(actions, c.restartActions(s, v)...)
 	actions = append(actions, raises(s, v)...)
-	actions = append(actions, c.aborts(s, v)...)
-	actions = append(actions, c.begins(s, v)...)
-	return slices.DeleteFunc(actions, func(a Action) bool { return c.repeated(a, v.Now) })
+	actions = append(actions, c.abortMoves(s, v)...)
+	actions = append(actions, c.beginMoves(s, v)...)
+	return slices.DeleteFunc(actions, func(a Action) bool { return c.recentlyIssued(a, v.Now) })
 }
 
 // Rebalance lets the next Decide begin moves for even numbers or loads without waiting.
 func (c *Controller) Rebalance(now int64) {
-	c.changedAt = now - settleTime
-	c.loaded = false
-	c.sloped, c.slopedAt = true, now-busyTime
+	c.membersChangedAt = now - settleTime
+	c.movedForLoad = false
+	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 }
 
 // observe updates since when things are as they are.
 func (c *Controller) observe(s *State, v View) {
-	stand := make([]standing, len(s.members))
+	members := make([]memberState, len(s.members))
 	down := map[uint64]bool{}
 	for i := range s.members {
 		m := &s.members[i]
-		stand[i] = standing{m.Number, m.Incarnation, m.State, m.Zone}
+		members[i] = memberState{m.Number, m.Incarnation, m.State, m.Zone}
 		down[m.RaftID] = m.State == directory.Down
 	}
-	if !slices.Equal(stand, c.members) {
-		c.members, c.changedAt = stand, v.Now
+	if !slices.Equal(members, c.members) {
+		c.members, c.membersChangedAt = members, v.Now
 	}
-	strange := map[uint64]bool{}
+	nonMember := map[uint64]bool{}
 	for _, p := range v.Raft.Peers {
-		strange[p.ID] = s.ByRaftID(p.ID) == nil
+		nonMember[p.ID] = s.ByRaftID(p.ID) == nil
 	}
-	since(c.downSince, down, v.Now)
-	since(c.strangers, strange, v.Now)
-	maps.DeleteFunc(c.issued, func(_ string, at int64) bool { return v.Now-at >= proposeAgain })
-	c.begun = slices.DeleteFunc(c.begun, func(b begun) bool {
-		return v.Now-b.at >= proposeAgain || s.shards[b.shard].Epoch != b.epoch || s.shards[b.shard].MoveTarget != 0
+	trackSince(c.downSince, down, v.Now)
+	trackSince(c.nonMemberSince, nonMember, v.Now)
+	maps.DeleteFunc(c.issuedAt, func(_ string, at int64) bool { return v.Now-at >= reproposeInterval })
+	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(b proposedMove) bool {
+		return v.Now-b.at >= reproposeInterval || s.shards[b.shard].Epoch != b.epoch || s.shards[b.shard].MoveTarget != 0
 	})
 }
 
 // since updates at, which has since when each key has been true.
-func since(at map[uint64]int64, is map[uint64]bool, now int64) {
-	maps.DeleteFunc(at, func(id uint64, _ int64) bool { return !is[id] })
-	for id, yes := range is { // the order has no effect
+func trackSince(at map[uint64]int64, active map[uint64]bool, now int64) {
+	maps.DeleteFunc(at, func(id uint64, _ int64) bool { return !active[id] })
+	for id, yes := range active { // the order has no effect
 		if _, ok := at[id]; yes && !ok {
 			at[id] = now
 		}
@@ -203,28 +203,28 @@ func since(at map[uint64]int64, is map[uint64]bool, now int64) {
 }
 
 // repeated tells whether the same action was returned a moment ago.
-func (c *Controller) repeated(a Action, now int64) bool {
-	if _, ok := c.issued[a.String()]; ok {
+func (c *Controller) recentlyIssued(a Action, now int64) bool {
+	if _, ok := c.issuedAt[a.String()]; ok {
 		return true
 	}
-	c.issued[a.String()] = now
+	c.issuedAt[a.String()] = now
 	return false
 }
 
 // alive tells whether a member is up in the catalog and for gossip.
 func (v *View) alive(m *Member) bool {
-	return m != nil && m.State != directory.Down && v.seen(m)
+	return m != nil && m.State != directory.Down && v.aliveInGossip(m)
 }
 
 // seen tells whether gossip sees a member as alive.
-func (v *View) seen(m *Member) bool { return v.Alive == nil || v.Alive(m.ID) }
+func (v *View) aliveInGossip(m *Member) bool { return v.Alive == nil || v.Alive(m.ID) }
 
 // farewells ends the membership of members that were leaving, own nothing, and are gone. One that is still up
 // has clients, and ends its membership itself.
-func (c *Controller) farewells(s *State, v View) (actions []Action) {
+func (c *Controller) removeDrainedMembers(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
-		if !m.Leaving || m.State != directory.Down || s.Owned(m.Number) > 0 {
+		if !m.Leaving || m.State != directory.Down || s.ShardCount(m.Number) > 0 {
 			continue
 		}
 		if p := v.Raft.peer(m.RaftID); p == nil || !p.Voter {

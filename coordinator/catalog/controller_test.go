@@ -113,13 +113,13 @@ func TestVoters(t *testing.T) {
 		// No moves: the only shard stays where it is, or everything is paused.
 		apply(NewBalance(true))
 		control, raft := NewController(0), group("a", c.raft)
-		here := func(who string) bool { return !strings.Contains(c.down, who[:1]) }
-		control.Decide(s, View{Raft: raft, Alive: here})
-		now := int64(voterReplaceTimeout + farewell)
-		control.issued = map[string]int64{}
-		got := control.Decide(s, View{Now: now, Raft: raft, Alive: here})
+		present := func(who string) bool { return !strings.Contains(c.down, who[:1]) }
+		control.Decide(s, View{Raft: raft, Alive: present})
+		now := int64(voterReplaceTimeout + learnerRemovalDelay)
+		control.issuedAt = map[string]int64{}
+		got := control.Decide(s, View{Now: now, Raft: raft, Alive: present})
 		for i, a := range got {
-			if p, ok := a.(Propose); ok && strings.HasPrefix(p.what, "move") {
+			if p, ok := a.(Propose); ok && strings.HasPrefix(p.description, "move") {
 				got = got[:i] // of the member that leaves
 				break
 			}
@@ -128,7 +128,7 @@ func TestVoters(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.name, words, c.want)
 		}
 		raft.Pending = true
-		for _, a := range control.Decide(s, View{Now: now + proposeAgain, Raft: raft, Alive: here}) {
+		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: present}) {
 			if _, ok := a.(Propose); !ok {
 				t.Errorf("%s: %v though another change is under way", c.name, a)
 			}
@@ -142,7 +142,7 @@ func TestVotersHaveAnswered(t *testing.T) {
 	s, apply := founded(t, 1, "a", "b", "c")
 	apply(NewBalance(true))
 	raft := group("a", "ab-.c")
-	raft.Commit = caughtUp / 2
+	raft.Commit = maxLearnerLag / 2
 	if got := decided(s, NewController(0).Decide(s, View{Raft: raft})); got != "" {
 		t.Error(got)
 	}
@@ -181,7 +181,7 @@ func TestVotersHavePatience(t *testing.T) {
 	at(1000+voterReplaceTimeout-1, "")
 	at(1000+voterReplaceTimeout, "add voter 100")
 	at(1001+voterReplaceTimeout, "") // asked for
-	at(1000+voterReplaceTimeout+proposeAgain, "add voter 100")
+	at(1000+voterReplaceTimeout+reproposeInterval, "add voter 100")
 	apply(NewUp(s.ByID(id("b")), 0, 1))
 	at(20000, "")
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
@@ -192,7 +192,7 @@ func TestVotersHavePatience(t *testing.T) {
 	at(22001, "left d")
 	apply(NewLeft(id("d")))
 	at(23000, "")
-	at(23000+farewell, "remove 100")
+	at(23000+learnerRemovalDelay, "remove 100")
 }
 
 func TestMovesBegin(t *testing.T) {
@@ -222,9 +222,9 @@ func TestMovesBegin(t *testing.T) {
 	begin := at(settleTime, "move shard 0 of epoch 1 from 1 to 2: even")
 	at(settleTime+1, "")
 	apply(begin[0].(Propose).Entry)
-	at(settleTime+proposeAgain, "")
+	at(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = at(settleTime+proposeAgain+1, "move shard 1 of epoch 1 from 1 to 2: even")
+	begin = at(settleTime+reproposeInterval+1, "move shard 1 of epoch 1 from 1 to 2: even")
 	apply(begin[0].(Propose).Entry)
 	// A third member: after a while it gets its own.
 	apply(NewJoin(someone("c", 1, 'c'), nil, 1))

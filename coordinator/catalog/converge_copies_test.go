@@ -154,11 +154,11 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 
 // fill gives a partner the shards that it lacks, and tells the catalog.
 func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
-	var has, bare []directory.StoredShard
+	var present, bare []directory.StoredShard
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
 		if _, came := p.brought[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
-			if _, whole := t.standby(m.IncarnationID).arriving[now.MoveID]; !whole {
+			if _, complete := t.standby(m.IncarnationID).arriving[now.MoveID]; !complete {
 				return // it waits for the end of the move
 			}
 		}
@@ -168,7 +168,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 		t.has[i] = now.Epoch
 		t.standby(m.IncarnationID).data[i] = w.written[i]
 		k := directory.StoredShard{Shard: i, Epoch: now.Epoch}
-		has = append(has, k)
+		present = append(present, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
 		for _, at := range m.InSync {
 			everywhere = everywhere && (at.Member == 0 || p.theirs[at] != nil && p.theirs[at].has[i] == now.Epoch)
@@ -179,9 +179,9 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 	}
 	if !m.HasInSyncReplica(&to.Member) {
 		t.gate = true
-		w.ask(NewReplicaAdd(m, to.incarnationRef(), has), nil)
+		w.ask(NewReplicaAdd(m, to.incarnationRef(), present), nil)
 	} else if len(bare) > 0 {
-		w.ask(NewCovered(m, bare), nil)
+		w.ask(NewMarkReplicated(m, bare), nil)
 	}
 }
 
@@ -203,13 +203,13 @@ func (w *clusterWorld) view() View {
 		Alive: func(member string) bool {
 			return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.m.ID == member && p.up && !p.gone && w.now >= p.asleep })
 		},
-		Sign: func(m *Member) (Sign, bool) {
+		LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			for _, p := range w.nodes {
 				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heard > 0 {
-					return Sign{Ago: w.now - p.heard, MaxClusterVersion: ClusterVersion}, true
+					return HeartbeatInfo{Age: w.now - p.heard, MaxClusterVersion: ClusterVersion}, true
 				}
 			}
-			return Sign{}, false
+			return HeartbeatInfo{}, false
 		},
 	}
 }
@@ -237,7 +237,7 @@ func (w *clusterWorld) survivors() (all []bool) {
 		m := &w.s.Members()[i]
 		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {
 			p := w.of(m.Number)
-			return p != nil && w.now >= p.asleep && w.now-p.heard <= heirWithin
+			return p != nil && w.now >= p.asleep && w.now-p.heard <= maxCandidateHeartbeatAge
 		})
 		survives[m.Number] = promoted != nil
 	}

@@ -35,7 +35,7 @@ func (p *process) join(now int64) *Entry {
 	p.m.DiskID = p.disk
 	join := NewJoin(p.m, nil, now)
 	for _, i := range slices.Sorted(maps.Keys(p.kept)) {
-		Keep(join, []directory.StoredShard{p.kept[i].StoredShard})
+		AddStoredShards(join, []directory.StoredShard{p.kept[i].StoredShard})
 	}
 	return join
 }
@@ -139,7 +139,7 @@ func (w *clusterWorld) places() (all []directory.Assignment) {
 // checkLoss: a shard's data is lost only with a process that has it in memory only, or if it is given up.
 func (w *clusterWorld) checkLoss(before []directory.Assignment, safe []bool, e *Entry, r Result) {
 	join := e.GetJoin().GetMember()
-	if r.Refused == GivenUp {
+	if r.Refused == DataAbandoned {
 		for _, p := range w.nodes {
 			if p.m.ID == string(join.GetId()) && p.disk == join.GetDisk() {
 				p.disk++

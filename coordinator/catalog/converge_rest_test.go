@@ -9,7 +9,7 @@ import (
 
 // exchange hands over what a process that rests has, and gives back what others have lent it, as partner.Partners does.
 func (w *clusterWorld) exchange(p *process, m *Member) {
-	if p.rests != 0 && (w.now > p.rests || w.s.Owned(m.Number) == 0 && m.Restarting) && w.bears(p) {
+	if p.rests != 0 && (w.now > p.rests || w.s.ShardCount(m.Number) == 0 && m.Restarting) && w.bears(p) {
 		if p.up = false; w.now > quietFrom {
 			w.restart(p)
 		}
@@ -35,8 +35,8 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
 		t := p.theirs[at]
-		has := func(i int) bool { return t.has[i] == w.s.Assignment(i).Epoch }
-		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !has(i) }) && len(own) > 0 {
+		present := func(i int) bool { return t.has[i] == w.s.Assignment(i).Epoch }
+		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !present(i) }) && len(own) > 0 {
 			w.hand(p, m, t.to, own, true)
 			return
 		}
@@ -44,15 +44,15 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 }
 
 // hand makes a process the owner of shards, of which it is given a copy if it has none.
-func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, lent bool) {
-	var kept []directory.StoredShard
+func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, temporary bool) {
+	var stored []directory.StoredShard
 	other := w.s.ByID(to.m.ID)
 	for _, i := range shards {
 		now := w.s.Assignment(i)
 		if p.open[i] != now.Epoch || p.handing != nil && p.handing != to {
 			return
 		}
-		kept = append(kept, directory.StoredShard{Shard: i, Epoch: now.Epoch})
+		stored = append(stored, directory.StoredShard{Shard: i, Epoch: now.Epoch})
 	}
 	if other == nil || other.Incarnation != to.m.Incarnation {
 		return
@@ -62,11 +62,11 @@ func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, le
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
 		to.partners.standby[m.IncarnationID] = s
 	}
-	for _, k := range kept {
+	for _, k := range stored {
 		p.sealed[k.Shard], s.data[k.Shard] = k.Epoch, w.written[k.Shard]
 	}
 	p.handing = to // until the outcome is certain
-	w.ask(NewHandOver(m, other.incarnationRef(), kept, lent), func(r Result) {
+	w.ask(NewSwitchover(m, other.incarnationRef(), stored, temporary), func(r Result) {
 		switch me := w.s.ByID(p.m.ID); {
 		case me == nil || me.Incarnation != p.m.Incarnation:
 		case r.Refused == Accepted:

@@ -53,7 +53,7 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	w.start()
 	shards := 1 + w.rng.IntN(40)
 	for range shards {
-		w.weights = append(w.weights, leastSlope*w.rng.Int64N(100))
+		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100))
 	}
 	w.written = make([]int, shards)
 	first := w.nodes[0]
@@ -107,16 +107,16 @@ func (w *clusterWorld) node(raft uint64) *process {
 // safe tells whether most voters have their logs still without p's, so that the group
 // can go on one day.
 func (w *clusterWorld) safe(without *process) bool {
-	voters, whole := 0, 0
+	voters, complete := 0, 0
 	for _, p := range w.peers {
 		if n := w.node(p.ID); p.Voter {
 			voters++
 			if n != nil && n != without {
-				whole++
+				complete++
 			}
 		}
 	}
-	return whole > voters/2
+	return complete > voters/2
 }
 
 // bears tells whether there is a quorum without p.
@@ -211,7 +211,7 @@ func (w *clusterWorld) beats() {
 		}
 		m := w.s.ByID(p.m.ID)
 		switch {
-		case w.s.Deposed(p.m.ID, p.m.Incarnation):
+		case w.s.Superseded(p.m.ID, p.m.Incarnation):
 			w.restart(p)
 		case m != nil && m.Incarnation == p.m.Incarnation:
 			w.serve(p, m)
@@ -223,7 +223,7 @@ func (w *clusterWorld) beats() {
 				p.heard = w.now
 				w.arbiter.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
 			}
-			if m.Leaving && w.now%1000 == 0 && w.s.Owned(m.Number) == 0 && !w.votes(p.m.RaftID) {
+			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.votes(p.m.RaftID) {
 				w.propose(NewLeft(p.m.ID)) // as a node does that is to end
 			}
 			for i := range w.s.Shards() {
@@ -236,7 +236,7 @@ func (w *clusterWorld) beats() {
 			if m != nil && w.rng.IntN(2) == 0 {
 				join.GetJoin().Ended = m.Incarnation
 			}
-			if first := w.s.Before(join, w.view()); first != nil {
+			if first := w.s.Prerequisite(join, w.view()); first != nil {
 				w.propose(first)
 			}
 			w.propose(join)
@@ -371,7 +371,7 @@ func (w *clusterWorld) happen() {
 	case 8:
 		if !p.up && !p.gone && m != nil && w.leader != nil && w.safe(p) {
 			if e, err := w.s.NewRemove(p.m.ID, nil, w.now); err == nil {
-				if first := w.s.Before(e, w.view()); first != nil {
+				if first := w.s.Prerequisite(e, w.view()); first != nil {
 					w.apply(first)
 				}
 				w.apply(e)
@@ -401,7 +401,7 @@ const quietFrom = 60_000
 // TestClusterConverges: whatever has happened, in the end shards are even, the right
 // number votes, and nothing is done any more.
 func TestClusterConverges(t *testing.T) {
-	acts, kept, taken, handed := 0, 0, 0, 0
+	acts, stored, taken, handed := 0, 0, 0, 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
 		for w.now < quietFrom {
@@ -421,7 +421,7 @@ func TestClusterConverges(t *testing.T) {
 			}
 			w.turn()
 		}
-		acts, kept, taken, handed = acts+w.acts, kept+w.kept, taken+w.taken, handed+w.handed
+		acts, stored, taken, handed = acts+w.acts, stored+w.kept, taken+w.taken, handed+w.handed
 		w.acts = 0
 		for w.now < 230_000 {
 			w.turn()
@@ -430,7 +430,7 @@ func TestClusterConverges(t *testing.T) {
 			return
 		}
 	}
-	if t.Logf("%d actions, %d shards with data from disks, %d taken over, %d handed over", acts, kept, taken, handed); acts == 0 || kept == 0 || taken == 0 || handed == 0 {
+	if t.Logf("%d actions, %d shards with data from disks, %d taken over, %d handed over", acts, stored, taken, handed); acts == 0 || stored == 0 || taken == 0 || handed == 0 {
 		t.Error("nothing was tested")
 	}
 }
@@ -445,7 +445,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 	}
 	members, keep := w.s.Members(), 0
 	for i := range members {
-		keep += truth(!members[i].Witness)
+		keep += boolToInt(!members[i].Witness)
 	}
 	for i := range members {
 		m := &members[i]
@@ -455,11 +455,11 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		if m.Witness { // which has no shards or copies, as check sees to
 			continue
 		}
-		owned := w.s.Owned(m.Number)
+		owned := w.s.ShardCount(m.Number)
 		least, most = min(least, owned), max(most, owned)
 		copies := 0
 		for _, c := range m.InSync {
-			copies += truth(c.Member != 0)
+			copies += boolToInt(c.Member != 0)
 		}
 		if copies != min(w.s.ReplicationFactor(), keep)-1 {
 			t.Errorf("seed %d: member %d has %d copies", seed, m.Number, copies)

@@ -25,32 +25,32 @@ func (p IncarnationRef) encode() *troupev1.CatalogProcess {
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
-func NewReplicaAdd(m *Member, by IncarnationRef, shards []directory.StoredShard) *Entry {
+func NewReplicaAdd(m *Member, replica IncarnationRef, shards []directory.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
-		Owner: m.incarnationRef().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Shards: encodeKept(shards),
+		Owner: m.incarnationRef().encode(), Copy: replica.encode(), Copied: m.inSyncVersion, Shards: encodeStoredShards(shards),
 	}}}
 }
 
 // NewCopyDrop says that the process by may not have all of the log of m's any more. m's process must wait for it until the
 // entry is known to be carried out. From then on no earlier NewCopyAdd has an effect. alone: m reaches no other member,
 // so the leader may refuse it, see Sick.
-func NewReplicaDrop(m *Member, by IncarnationRef, alone bool) *Entry {
+func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyDrop{CopyDrop: &troupev1.CatalogCopyDrop{
-		Owner: m.incarnationRef().encode(), Copy: by.encode(), Copied: m.inSyncVersion, Alone: alone,
+		Owner: m.incarnationRef().encode(), Copy: replica.encode(), Copied: m.inSyncVersion, Alone: isolated,
 	}}}
 }
 
 // NewCovered says that all copies of the log of m's process have the data of these shards, under their present epochs. It has
 // no effect once the copies have changed that m has here.
-func NewCovered(m *Member, shards []directory.StoredShard) *Entry {
+func NewMarkReplicated(m *Member, shards []directory.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
-		Owner: m.incarnationRef().encode(), Shards: encodeKept(shards), Copied: m.inSyncVersion,
+		Owner: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), Copied: m.inSyncVersion,
 	}}}
 }
 
 // NewTakeOver gives the shards of m's process, and all that it has promised, to heir, which must have a copy of its log that
 // is in sync. ended: that process has ended for certain, else m must be down. In either case the process is over for good.
-func NewFailover(m, promoted *Member, ended bool, keys []Keys, at int64) *Entry {
+func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_TakeOver{TakeOver: &troupev1.CatalogTakeOver{
 		Dead: m.incarnationRef().encode(), Heir: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
 		Stale: m.HasStaleReplica(&promoted.Member),
@@ -70,71 +70,71 @@ func (s *State) ReplicationFactor() int {
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
 // there is none for which fit is true, which may be nil. whole tells that nothing would be lost. Such members come first, then those
 // that do not leave, then those whose own copies have m's log too, then the next in the ring.
-func (s *State) PromotionCandidate(m *Member, fit func(*Member) bool) (heir *Member, whole bool) {
+func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
 	var best []int
 	for _, c := range m.InSync {
-		by := s.ByNumber(c.Member)
-		if by == nil || by.IncarnationID != c.IncarnationID || by.State == directory.Down || fit != nil && !fit(by) {
+		replica := s.ByNumber(c.Member)
+		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == directory.Down || eligible != nil && !eligible(replica) {
 			continue
 		}
-		if cost := s.promotionCost(m, by); heir == nil || slices.Compare(cost, best) < 0 {
-			heir, best = by, cost
+		if cost := s.promotionCost(m, replica); chosen == nil || slices.Compare(cost, best) < 0 {
+			chosen, best = replica, cost
 		}
 	}
-	return heir, heir != nil && s.missingShards(m, heir) == 0
+	return chosen, chosen != nil && s.missingShards(m, chosen) == 0
 }
 
 // copyAdd takes a copy into those of its owner that may take over.
 func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
-	primary, refused := s.is(e.GetOwner())
+	primary, refused := s.lookupRef(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	by, refused := s.is(e.GetCopy())
+	replica, refused := s.lookupRef(e.GetCopy())
 	free := slices.Index(primary.InSync[:], directory.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case primary == by || by.State == directory.Down || by.Witness:
-		return refuse(UnfitTarget)
-	case primary.HasInSyncReplica(&by.Member):
-		return Result{Changed: s.addSurvivingReplica(primary, by.IncarnationID, s.have(primary, e.GetShards()))}
+	case primary == replica || replica.State == directory.Down || replica.Witness:
+		return refuse(IneligibleTarget)
+	case primary.HasInSyncReplica(&replica.Member):
+		return Result{Changed: s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards()))}
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
-	has := s.have(primary, e.GetShards())
+	present := s.currentShards(primary, e.GetShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == primary.Number && !p.UnderReplicated && !has[i] {
+		if p := &s.shards[i]; p.Primary == primary.Number && !p.UnderReplicated && !present[i] {
 			return refuse(ShardMissing)
 		}
 	}
-	for i := range has {
+	for i := range present {
 		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0 // else this is the only copy
 	}
-	primary.InSync[free] = directory.Replica{Member: by.Number, IncarnationID: by.IncarnationID}
-	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, by.Number)
+	primary.InSync[free] = directory.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
+	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, replica.Number)
 	s.releaseStale(primary)
-	s.addSurvivingReplica(primary, by.IncarnationID, has)
+	s.addSurvivingReplica(primary, replica.IncarnationID, present)
 	return changed()
 }
 
 // have returns those of the shards that are the owner's, under the same epochs.
-func (s *State) have(primary *Member, shards []*troupev1.CatalogKept) map[int]bool {
-	has := map[int]bool{}
+func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogKept) map[int]bool {
+	present := map[int]bool{}
 	for _, k := range shards {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number && s.shards[i].Epoch == k.GetEpoch() {
-			has[i] = true
+			present[i] = true
 		}
 	}
-	return has
+	return present
 }
 
 // copyDrop removes a copy. It is a change even if the copy is not there, so that an entry that adds it, and is still under
 // way, has no effect.
 func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
-	primary, refused := s.is(e.GetOwner())
+	primary, refused := s.lookupRef(e.GetOwner())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
@@ -143,14 +143,14 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 	case primary.TruncateAt != 0: // what it has done since the mark must not be acknowledged
 		return refuse(TruncationRequired)
 	}
-	if by, refused := s.is(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
-		wasInSync := primary.HasInSyncReplica(&by.Member)
+	if replica, refused := s.lookupRef(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
+		wasInSync := primary.HasInSyncReplica(&replica.Member)
 		keptStale := primary.Stale
-		primary.dropReplicaOn(by.Number)
+		primary.dropReplicaOn(replica.Number)
 		switch {
 		case !e.GetRetained():
 		case wasInSync:
-			primary.addStale(directory.Replica{Member: by.Number, IncarnationID: by.IncarnationID})
+			primary.addStale(directory.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
 			primary.Stale = keptStale
 		}
@@ -169,24 +169,24 @@ func (m *Member) inSyncCount() int {
 }
 
 // dropCopies removes the copy that a member has.
-func (m *Member) dropReplicaOn(by directory.MemberNumber) {
-	if m.DiskReplica == by {
+func (m *Member) dropReplicaOn(member directory.MemberNumber) {
+	if m.DiskReplica == member {
 		m.DiskReplica = 0
 	}
-	m.InSync, m.Stale = without(m.InSync, by), without(m.Stale, by)
+	m.InSync, m.Stale = without(m.InSync, member), without(m.Stale, member)
 }
 
 // covered notes that shards are in all copies of their owner's log.
-func (s *State) covered(e *troupev1.CatalogCovered) Result {
-	primary, refused := s.is(e.GetOwner())
+func (s *State) applyMarkReplicated(e *troupev1.CatalogCovered) Result {
+	primary, refused := s.lookupRef(e.GetOwner())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	}
-	r := same()
-	for i := range s.have(primary, e.GetShards()) {
+	r := unchanged()
+	for i := range s.currentShards(primary, e.GetShards()) {
 		if s.shards[i].UnderReplicated {
 			s.shards[i].UnderReplicated, r = false, changed()
 		}
@@ -196,73 +196,73 @@ func (s *State) covered(e *troupev1.CatalogCovered) Result {
 
 // takeOver gives what a process had to another one that has a copy of its log.
 func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
-	dead, refused := s.is(e.GetDead())
+	failed, refused := s.lookupRef(e.GetDead())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	promoted, refused := s.is(e.GetHeir())
+	promoted, refused := s.lookupRef(e.GetHeir())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !dead.HasInSyncReplica(&promoted.Member) && dead.DiskReplica != promoted.Number
+	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	switch {
-	case dead.State != directory.Down && !e.GetEnded():
+	case failed.State != directory.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case promoted.State == directory.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && dead.HasStaleReplica(&promoted.Member)):
-		return refuse(UnfitTarget)
+	case promoted.State == directory.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
+		return refuse(IneligibleTarget)
 	}
-	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: dead.Name}
-	s.count(dead.Number, e.GetKeys())
-	if owned := s.Owned(dead.Number); owned > 0 {
-		s.tookOver(directory.Failover{From: dead.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
+	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: failed.Name}
+	s.setKeyCounts(failed.Number, e.GetKeys())
+	if owned := s.ShardCount(failed.Number); owned > 0 {
+		s.recordFailover(directory.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
-		if p.MoveTarget == dead.Number || p.Primary == dead.Number {
+		if p.MoveTarget == failed.Number || p.Primary == failed.Number {
 			p.MoveTarget, p.MoveID = 0, 0
 		}
-		if p.Primary != dead.Number {
+		if p.Primary != failed.Number {
 			continue
 		}
 		if p.Primary = promoted.Number; p.PreferredPrimary == promoted.Number {
 			p.PreferredPrimary = 0
 		}
 		p.Epoch++
-		switch p.PromotedFrom = dead.IncarnationID; {
+		switch p.PromotedFrom = failed.IncarnationID; {
 		case stale:
-			p.SurvivingReplicas, p.StaleEpoch, p.LostAt, p.LostKeys = holders{}, p.Epoch, e.GetAt(), 0
+			p.SurvivingReplicas, p.StaleEpoch, p.LostAt, p.LostKeys = incarnationSet{}, p.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
 		case p.ReplicatedOn(promoted.IncarnationID):
-			p.SurvivingReplicas = s.survivingReplicas(p, dead, promoted)
+			p.SurvivingReplicas = s.survivingReplicas(p, failed, promoted)
 		default:
-			p.empty(&loss)
+			p.resetEmpty(&loss)
 		}
 		p.UnderReplicated = true // also if it is empty, which copies of the heir's log do not know yet
 	}
 	s.recordLoss(loss)
 	if stale {
 		// A stale replica must not answer for the primary's transactions, because it would deny votes that it has missed.
-		s.dropPrevious(dead.Number)
+		s.dropPrevious(failed.Number)
 	} else {
-		s.inherit(dead, promoted.Number)
+		s.transferPrevious(failed, promoted.Number)
 	}
-	s.end(dead)
-	dead.IncarnationID, dead.Incarnation = s.nextIncarnationID(), 0
-	dead.enter(true, e.GetAt(), s.epoch+1)
+	s.retireIncarnation(failed)
+	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
+	failed.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
 // heirFirst returns the member that has to take over from m's last process before the next one joins by e;
 // nil: there is none for which fit is true, or shards would be lost with that which the disk has.
-func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
-	heir, whole := s.PromotionCandidate(m, fit)
-	if heir == nil || whole {
-		return heir
+func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
+	chosen, complete := s.PromotionCandidate(m, eligible)
+	if chosen == nil || complete {
+		return chosen
 	}
-	has := isIn(s.shards, e.GetKept())
+	present := matchingShards(s.shards, e.GetKept())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(heir.IncarnationID) && !has[i] && !s.promotionInterrupted(e, p) {
-			return heir
+		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(chosen.IncarnationID) && !present[i] && !s.promotionInterrupted(e, p) {
+			return chosen
 		}
 	}
 	return nil
@@ -270,25 +270,25 @@ func (s *State) heirFirst(m *Member, e *troupev1.CatalogJoin, fit func(*Member) 
 
 // Before returns the entry that is to be carried out before a NewJoin or a NewForget, nil: there is none. With that a copy
 // takes over what the member's process has. The copy must be at a member that is fit.
-func (s *State) Before(e *Entry, v View) *Entry {
+func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, forget := e.GetJoin(), e.GetForget()
 	m := s.ByID(string(join.GetMember().GetId()) + string(forget.GetId()))
 	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || s.hasUnclaimedShards(m, join) {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
-	promoted := s.heirFirst(m, join, v.fit(s, m))
+	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m))
 	if forget != nil {
-		promoted = s.lastResortCandidate(m, v.fresh)
+		promoted = s.lastResortCandidate(m, v.responsive)
 	} else if promoted == nil {
-		promoted = s.staleHeirFirst(m, join, v.fresh)
+		promoted = s.staleCandidateBeforeJoin(m, join, v.responsive)
 	}
 	switch {
 	case promoted != nil:
 		return v.failoverEntry(s, m, promoted, ended)
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
-	case ended && m.State != directory.Down && cmp.Or(s.heirFirst(m, join, nil), s.staleHeirFirst(m, join, nil)) != nil:
+	case ended && m.State != directory.Down && cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// If all processes have ended, each member would wait for the process that another one had.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
@@ -296,10 +296,10 @@ func (s *State) Before(e *Entry, v View) *Entry {
 }
 
 // end notes that a member's process is over for good: the copies that it has, and those of its log, are of no use.
-func (s *State) end(m *Member) {
+func (s *State) retireIncarnation(m *Member) {
 	if m.Incarnation != 0 {
-		m.past = append(slices.Clone(m.past), m.Incarnation)
-		m.past = m.past[max(0, len(m.past)-pastIncarnations):]
+		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
+		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
 	m.InSync, m.inSyncVersion = [len(m.InSync)]directory.Replica{}, s.applied
 	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
@@ -308,7 +308,7 @@ func (s *State) end(m *Member) {
 
 // Deposed tells whether another member has taken over from a process, and its own member has no process since; or
 // whether the cluster has gone back to a mark while the process did not answer.
-func (s *State) Deposed(id string, incarnation uint64) bool {
+func (s *State) Superseded(id string, incarnation uint64) bool {
 	m := s.ByID(id)
-	return m != nil && (m.Incarnation == 0 && slices.Contains(m.past, incarnation) || m.Incarnation == incarnation && m.TruncateAt != 0)
+	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) || m.Incarnation == incarnation && m.TruncateAt != 0)
 }

@@ -13,7 +13,7 @@ import (
 type Entry = troupev1.CatalogEntry
 
 // Keys is how many keys a shard has, as its owner reported last.
-type Keys struct {
+type KeyCount struct {
 	Shard int
 	Keys  int64
 }
@@ -22,13 +22,13 @@ type Keys struct {
 // value, and hold for all nodes.
 func NewBootstrap(id, name string, shards int, m Member, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Bootstrap{Bootstrap: &troupev1.CatalogBootstrap{
-		ClusterId: []byte(id), Cluster: []byte(name), Shards: uint32(shards), Member: m.describe(), At: at,
+		ClusterId: []byte(id), Cluster: []byte(name), Shards: uint32(shards), Member: m.encodeSelf(), At: at,
 		Settings: encodeSettings(settings),
 	}}}
 }
 
 // describe returns what a process says of itself, which is m's and runs this version.
-func (m *Member) describe() *troupev1.CatalogMember {
+func (m *Member) encodeSelf() *troupev1.CatalogMember {
 	e := m.encode()
 	e.MinClusterVersion, e.MaxClusterVersion = minClusterVersion, ClusterVersion
 	return e
@@ -41,35 +41,35 @@ func NewLead(term uint64) *Entry {
 
 // NewJoin makes m a member, or one again. The catalog sets its number and state. It is refused if the cluster
 // has other values for these settings, pairs of name and value.
-func NewJoin(m Member, keys []Keys, at int64, settings ...string) *Entry {
+func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
-		Member: m.describe(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
+		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
 	}}}
 }
 
 // Keep adds to a NewJoin the data that the member's disk has, at most one of each shard.
-func Keep(join *Entry, kept []directory.StoredShard) {
-	join.GetJoin().Kept = append(join.GetJoin().Kept, encodeKept(kept)...)
+func AddStoredShards(join *Entry, stored []directory.StoredShard) {
+	join.GetJoin().Kept = append(join.GetJoin().Kept, encodeStoredShards(stored)...)
 }
 
-func encodeKept(kept []directory.StoredShard) (e []*troupev1.CatalogKept) {
-	for _, k := range kept {
+func encodeStoredShards(stored []directory.StoredShard) (e []*troupev1.CatalogKept) {
+	for _, k := range stored {
 		e = append(e, &troupev1.CatalogKept{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
 	}
 	return e
 }
 
 // NewDown says that m's lease has run out.
-func NewDown(m *Member, term uint64, keys []Keys, at int64) *Entry {
+func NewDown(m *Member, term uint64, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Down{Down: &troupev1.CatalogDown{
-		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.turned, Keys: encodeKeys(keys),
+		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.livenessEpoch, Keys: encodeKeys(keys),
 	}}}
 }
 
 // NewUp says that m sends heartbeats again.
 func NewUp(m *Member, term uint64, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Up{Up: &troupev1.CatalogUp{
-		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.turned,
+		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.livenessEpoch,
 	}}}
 }
 
@@ -90,7 +90,7 @@ func NewLeft(id string) *Entry {
 
 // NewForget ends the membership of a member that is down, and says which members open its shards, empty. It
 // returns the error with which the entry would be refused.
-func (s *State) NewRemove(id string, keys []Keys, at int64) (*Entry, error) {
+func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) {
 	m := s.ByID(id)
 	switch {
 	case m == nil:
@@ -98,7 +98,7 @@ func (s *State) NewRemove(id string, keys []Keys, at int64) (*Entry, error) {
 	case m.State != directory.Down:
 		return nil, NotDown
 	}
-	shards, members := make([]placement.Shard, len(s.shards)), s.placeable()
+	shards, members := make([]placement.Shard, len(s.shards)), s.placementMembers()
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: p.keys}
@@ -118,14 +118,14 @@ func (s *State) NewRemove(id string, keys []Keys, at int64) (*Entry, error) {
 			})
 		}
 	}
-	if len(e.Owners) < s.Owned(m.Number) {
-		return nil, NobodyLeft
+	if len(e.Owners) < s.ShardCount(m.Number) {
+		return nil, NoEligibleMember
 	}
 	return &Entry{Change: &troupev1.CatalogEntry_Forget{Forget: e}}, nil
 }
 
 // placeable returns the members for placement.Plan.
-func (s *State) placeable() []placement.Member {
+func (s *State) placementMembers() []placement.Member {
 	var members []placement.Member
 	for i := range s.members {
 		m := &s.members[i]
@@ -190,7 +190,7 @@ func NewBalance(paused bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Balance{Balance: &troupev1.CatalogBalance{Paused: paused}}}
 }
 
-func encodeKeys(keys []Keys) (e []*troupev1.CatalogKeys) {
+func encodeKeys(keys []KeyCount) (e []*troupev1.CatalogKeys) {
 	for _, k := range keys {
 		e = append(e, &troupev1.CatalogKeys{Shard: uint32(k.Shard), Keys: k.Keys})
 	}

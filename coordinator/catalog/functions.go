@@ -9,13 +9,13 @@ import (
 )
 
 // keptSwaps is how many swaps of libraries are remembered, so that an entry that is proposed again is accepted again.
-const keptSwaps = 64
+const maxRememberedSwaps = 64
 
 // Functions is a version of the libraries of functions. Nobody may change it. nil is version 0, which has none.
 type Functions = troupev1.CatalogFunctions
 
 // Functions returns the libraries of functions.
-func (l *library) Functions() *Functions { return l.functions }
+func (l *sharedConfig) Functions() *Functions { return l.functions }
 
 // NewFunctionSwap replaces the libraries by these, which are in the order of their names. One without code stays as it is.
 // It is refused with StaleEpoch if the present ones are of another version. id is a random number.
@@ -29,12 +29,12 @@ func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
 	was, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
 	switch {
 	case slices.Contains(swaps, e.GetId()):
-		return same()
+		return unchanged()
 	case e.GetVersion() != s.functions.GetVersion():
 		return refuse(StaleEpoch)
 	}
 	next := &Functions{Version: e.GetVersion() + 1, Libraries: e.GetLibraries()}
-	next.Swaps = append(slices.Clone(swaps[max(0, len(swaps)+1-keptSwaps):]), e.GetId())
+	next.Swaps = append(slices.Clone(swaps[max(0, len(swaps)+1-maxRememberedSwaps):]), e.GetId())
 	for i, l := range next.Libraries {
 		if at, ok := slices.BinarySearchFunc(was, l, compareLibraries); ok && len(l.GetCode()) == 0 {
 			next.Libraries[i] = was[at]

@@ -10,44 +10,46 @@ import (
 
 // heirWithin is how old the last heartbeat of a process may be that is to take over from another one: of two that have
 // failed together neither is given what the other had. One heartbeat may be lost, or late.
-const heirWithin = 2*HeartbeatEvery + 100
+const maxCandidateHeartbeatAge = 2*HeartbeatInterval + 100
 
 // sign returns what is known of m's process.
-func (v *View) sign(m *Member) Sign {
-	if v.Sign == nil {
-		return Sign{MaxClusterVersion: ClusterVersion}
+func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
+	if v.LastHeartbeat == nil {
+		return HeartbeatInfo{MaxClusterVersion: ClusterVersion}
 	}
-	if s, ok := v.Sign(m); ok {
+	if s, ok := v.LastHeartbeat(m); ok {
 		return s
 	}
-	return Sign{Ago: math.MaxInt64}
+	return HeartbeatInfo{Age: math.MaxInt64}
 }
 
 // fresh tells whether m's process was heard just now.
-func (v *View) fresh(m *Member) bool { return v.sign(m).Ago <= heirWithin }
+func (v *View) responsive(m *Member) bool { return v.lastHeartbeat(m).Age <= maxCandidateHeartbeatAge }
 
 // fit returns the test of who may take over from m now: a member that was heard just now and stays, unless a better one is silent and not down. That
 // is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
-func (v *View) fit(s *State, m *Member) func(*Member) bool {
+func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	best := s.stableCandidate(m, nil)
-	return func(by *Member) bool {
-		return v.fresh(by) && !s.mayHaveStopped(by) && slices.Equal(s.promotionCost(m, by), s.promotionCost(m, best))
+	return func(replica *Member) bool {
+		return v.responsive(replica) && !s.mayHaveStopped(replica) && slices.Equal(s.promotionCost(m, replica), s.promotionCost(m, best))
 	}
 }
 
 // stayingHeir is State.Heir, but passes over members that end if another one has all shards.
-func (s *State) stableCandidate(m *Member, fit func(*Member) bool) *Member {
-	heir, whole := s.PromotionCandidate(m, func(by *Member) bool { return !s.mayHaveStopped(by) && (fit == nil || fit(by)) })
-	if !whole {
-		heir, _ = s.PromotionCandidate(m, fit)
+func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member {
+	chosen, complete := s.PromotionCandidate(m, func(replica *Member) bool {
+		return !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica))
+	})
+	if !complete {
+		chosen, _ = s.PromotionCandidate(m, eligible)
 	}
-	return heir
+	return chosen
 }
 
 // takeOver returns the entry that lets heir take over from m.
 func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
-	if ago := v.sign(m).Ago; ago < math.MaxInt64 {
+	if ago := v.lastHeartbeat(m).Age; ago < math.MaxInt64 {
 		e.GetTakeOver().Silent = ago
 	}
 	return e
@@ -61,7 +63,7 @@ func failoverActions(s *State, v View) (actions []Action) {
 		if m.State != directory.Down || m.Incarnation == 0 {
 			continue
 		}
-		if promoted, whole := s.PromotionCandidate(m, v.fit(s, m)); promoted != nil && whole {
+		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
 			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("%d takes over from %d, process %d", promoted.Number, m.Number, m.IncarnationID)})
 		}
 	}
@@ -74,10 +76,10 @@ func failoverActions(s *State, v View) (actions []Action) {
 func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {
-		if o := &s.members[i]; o != m && o.State != directory.Down && v.fresh(o) {
+		if o := &s.members[i]; o != m && o.State != directory.Down && v.responsive(o) {
 			others++
 		}
 	}
-	promoted, whole := s.PromotionCandidate(m, func(by *Member) bool { return v.fresh(by) && !s.mayHaveStopped(by) })
-	return promoted != nil && whole && others > 1
+	promoted, complete := s.PromotionCandidate(m, func(replica *Member) bool { return v.responsive(replica) && !s.mayHaveStopped(replica) })
+	return promoted != nil && complete && others > 1
 }

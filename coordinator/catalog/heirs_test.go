@@ -12,11 +12,11 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
 		primary := s.ByID(id(pair[:1]))
-		var has []directory.StoredShard
+		var present []directory.StoredShard
 		for i := range s.Shards() {
-			has = append(has, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
+			present = append(present, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
-		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).incarnationRef(), has)).Err(); err != nil {
+		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).incarnationRef(), present)).Err(); err != nil {
 			t.Fatal(pair, err)
 		}
 	}
@@ -57,14 +57,14 @@ func TestTakeOvers(t *testing.T) {
 		if c.change != nil {
 			c.change(s)
 		}
-		sign := func(m *Member) (Sign, bool) {
-			ago := int64(heirWithin)
+		sign := func(m *Member) (HeartbeatInfo, bool) {
+			ago := int64(maxCandidateHeartbeatAge)
 			if strings.Contains(c.silent, m.ID[:1]) {
 				ago++
 			}
-			return Sign{Ago: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
+			return HeartbeatInfo{Age: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
-		actions := failoverActions(s, View{Sign: sign, At: 5})
+		actions := failoverActions(s, View{LastHeartbeat: sign, At: 5})
 		if got := decided(s, actions); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -73,7 +73,7 @@ func TestTakeOvers(t *testing.T) {
 				t.Errorf("%s: %+v", c.name, r)
 			}
 		}
-		if again := failoverActions(s, View{Sign: sign}); len(again) > 0 {
+		if again := failoverActions(s, View{LastHeartbeat: sign}); len(again) > 0 {
 			t.Errorf("%s: then %v", c.name, again)
 		}
 	}
@@ -87,13 +87,13 @@ func TestHeirEndsFirst(t *testing.T) {
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
-	if err := apply(NewHandOver(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if r := apply(late); r.Refused != UnfitTarget {
+	if r := apply(late); r.Refused != IneligibleTarget {
 		t.Errorf("the takeover: %+v", r)
 	}
-	if err := s.goOn(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Primary != 2 {
+	if err := s.removeMissingMembers(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Primary != 2 {
 		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Primary, err)
 	}
 }
@@ -108,7 +108,7 @@ func TestForgetWhileHeirEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := apply(s.Before(forget, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
+	if r := apply(s.Prerequisite(forget, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
 		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Primary)
 	}
 }
@@ -117,7 +117,7 @@ func TestForgetWhileHeirEnds(t *testing.T) {
 func TestSick(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	silent := ""
-	view := View{Sign: func(m *Member) (Sign, bool) { return Sign{}, !strings.Contains(silent, m.ID[:1]) }}
+	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1]) }}
 	sick := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
 	if sick() {
 		t.Error("nobody could take over")
@@ -159,8 +159,8 @@ func TestBareUntilCovered(t *testing.T) {
 	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d are to be holders: %+v", a)
 	}
-	apply(NewCovered(s.ByID(id("b")), []directory.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
-	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (holders{}) {
+	apply(NewMarkReplicated(s.ByID(id("b")), []directory.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
+	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (incarnationSet{}) {
 		t.Errorf("all have it: %+v", a)
 	}
 }
@@ -174,13 +174,13 @@ func TestHandedFirst(t *testing.T) {
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
 		join := NewJoin(someone("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
-		RestartInfo{Stored: []directory.IncarnationID{a.IncarnationID}}.AddTo(join)
-		apply(NewHandOver(a, b.incarnationRef(), []directory.StoredShard{{Epoch: 1}}, false))
-		if first, r := s.Before(join, View{}), apply(join); first != nil || r.Refused != HandedFirst {
+		RestartInfo{ReplicaLogs: []directory.IncarnationID{a.IncarnationID}}.AddTo(join)
+		apply(NewSwitchover(a, b.incarnationRef(), []directory.StoredShard{{Epoch: 1}}, false))
+		if first, r := s.Prerequisite(join, View{}), apply(join); first != nil || r.Refused != UnclaimedShards {
 			t.Fatalf("first %v, then %+v", first, r)
 		}
-		Keep(join, []directory.StoredShard{found})
-		if r := apply(join); r.Refused == HandedFirst || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
+		AddStoredShards(join, []directory.StoredShard{found})
+		if r := apply(join); r.Refused == UnclaimedShards || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
 			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
 		}
 	}

@@ -3,9 +3,9 @@ package catalog
 // The times of leases, in milliseconds of monotonic clocks.
 const (
 	// HeartbeatEvery is how often a node sends a heartbeat. Several may be lost within LeaseTime.
-	HeartbeatEvery = 300
+	HeartbeatInterval = 300
 	// LeaseTime is how long a node may serve after it has sent a heartbeat that was acknowledged.
-	LeaseTime = 2000
+	LeaseDuration = 2000
 	// DownAfter is how long after the last acknowledgement the leader calls a node down. It is longer than
 	// LeaseTime as clocks run at different rates. The leader's may be faster than the node's by
 	// DownAfter/LeaseTime, a quarter. Real clocks differ by less than a thousandth; the rest is for virtual
@@ -16,7 +16,7 @@ const (
 	MinRestartTime = 100
 	// sentHeartbeats is how many heartbeats may be under way. It is more than are sent in LeaseTime, after which an
 	// acknowledgement is useless.
-	sentHeartbeats = 16
+	maxPendingHeartbeats = 16
 )
 
 // Lease is a node's timed right to serve its shards. Its zero value is no right.
@@ -24,10 +24,10 @@ const (
 // An acknowledgement counts once the node has applied the catalog's epoch at which it was given. Otherwise a
 // node that was down, and has lost its shards meanwhile, might serve them by its old directory.
 type Lease struct {
-	sent    [sentHeartbeats]heartbeat
-	applied uint64 // the catalog's epoch that the node follows
-	granted bool
-	from    int64 // when the newest heartbeat was sent whose acknowledgement counts
+	sent      [maxPendingHeartbeats]heartbeat
+	applied   uint64 // the catalog's epoch that the node follows
+	granted   bool
+	grantedAt int64 // when the newest heartbeat was sent whose acknowledgement counts
 }
 
 type heartbeat struct {
@@ -39,12 +39,12 @@ type heartbeat struct {
 
 // Sent must be called before a heartbeat is sent. Its number is not 0, and is used once.
 func (l *Lease) Sent(seq uint64, now int64) {
-	l.sent[seq%sentHeartbeats] = heartbeat{seq: seq, at: now}
+	l.sent[seq%maxPendingHeartbeats] = heartbeat{seq: seq, at: now}
 }
 
 // Acked is to be called when the leader has acknowledged a heartbeat, at an epoch of the catalog.
 func (l *Lease) Acked(seq, epoch uint64) {
-	h := &l.sent[seq%sentHeartbeats]
+	h := &l.sent[seq%maxPendingHeartbeats]
 	if seq == 0 || h.seq != seq {
 		return // too old to matter
 	}
@@ -61,16 +61,16 @@ func (l *Lease) Applied(epoch uint64) {
 }
 
 func (l *Lease) grant(h *heartbeat) {
-	if h.acked && h.epoch <= l.applied && (!l.granted || h.at > l.from) {
-		l.granted, l.from = true, h.at
+	if h.acked && h.epoch <= l.applied && (!l.granted || h.at > l.grantedAt) {
+		l.granted, l.grantedAt = true, h.at
 	}
 }
 
 // Valid tells whether the node may serve. An answer is covered only if it is sent before Until.
-func (l *Lease) Valid(now int64) bool { return l.granted && now-l.from < LeaseTime }
+func (l *Lease) Valid(now int64) bool { return l.granted && now-l.grantedAt < LeaseDuration }
 
 // Until returns when the lease ends if it is not renewed; false: there is none.
-func (l *Lease) Until() (at int64, ok bool) { return l.from + LeaseTime, l.granted }
+func (l *Lease) Until() (at int64, ok bool) { return l.grantedAt + LeaseDuration, l.granted }
 
 // Drop gives up the lease, and ignores heartbeats under way.
 func (l *Lease) Drop() { *l = Lease{applied: l.applied} }

@@ -23,9 +23,9 @@ func TestLease(t *testing.T) {
 	l.Acked(2, 0)
 	valid(100, false)
 	l.Acked(1, 0)
-	valid(100+LeaseTime-1, true)
-	valid(100+LeaseTime, false)
-	if until, ok := l.Until(); !ok || until != 100+LeaseTime {
+	valid(100+LeaseDuration-1, true)
+	valid(100+LeaseDuration, false)
+	if until, ok := l.Until(); !ok || until != 100+LeaseDuration {
 		t.Error(until, ok)
 	}
 	// What counts is when it was sent, and an older one takes nothing back.
@@ -33,11 +33,11 @@ func TestLease(t *testing.T) {
 	l.Sent(3, 700)
 	l.Acked(3, 0)
 	l.Acked(2, 0)
-	valid(700+LeaseTime-1, true)
-	valid(700+LeaseTime, false)
+	valid(700+LeaseDuration-1, true)
+	valid(700+LeaseDuration, false)
 	// One that was sent too many heartbeats ago is not known any more.
 	l.Sent(4, 5000)
-	for seq := uint64(5); seq < 5+sentHeartbeats; seq++ {
+	for seq := uint64(5); seq < 5+maxPendingHeartbeats; seq++ {
 		l.Sent(seq, 5000+int64(seq))
 	}
 	l.Acked(4, 0)
@@ -45,7 +45,7 @@ func TestLease(t *testing.T) {
 	l.Drop()
 	l.Acked(6, 0)
 	valid(5007, false)
-	if sentHeartbeats*HeartbeatEvery <= LeaseTime {
+	if maxPendingHeartbeats*HeartbeatInterval <= LeaseDuration {
 		t.Error("heartbeats are forgotten before they have lost their use")
 	}
 }
@@ -62,11 +62,11 @@ func TestLeaseWaitsForTheNews(t *testing.T) {
 		t.Error("valid at the epoch 5 by an acknowledgement of 7")
 	}
 	l.Applied(7)
-	if until, ok := l.Until(); !ok || until != 100+LeaseTime {
+	if until, ok := l.Until(); !ok || until != 100+LeaseDuration {
 		t.Error(until, ok)
 	}
 	l.Applied(9)
-	if until, _ := l.Until(); until != 400+LeaseTime {
+	if until, _ := l.Until(); until != 400+LeaseDuration {
 		t.Error(until)
 	}
 }
@@ -99,17 +99,17 @@ func TestArbiter(t *testing.T) {
 		}
 	}
 	tick(1, "")
-	beat("a", 1, 1, Wait)
+	beat("a", 1, 1, NoResponse)
 	a.BecomeLeader(s, 4, 10)
 	lead := tick(10, "lead")
-	beat("a", 1, 11, Wait) // a Down of the last leader may still come
+	beat("a", 1, 11, NoResponse) // a Down of the last leader may still come
 	tick(12, "")
-	tick(10+proposeAgain, "lead")
+	tick(10+reproposeInterval, "lead")
 	apply(lead[0])
 	tick(1100, "")
 	beat("a", 1, 1100, Ack)
-	beat("e", 1, 1100, Stranger)
-	beat("a", 2, 1100, Stranger)
+	beat("e", 1, 1100, UnknownIncarnation)
+	beat("a", 2, 1100, UnknownIncarnation)
 	beat("b", 1, 1200, Ack)
 	loads.Report(s, id("a"), 1, []ShardLoad{{0, 7, 70, 0}, {5, 1, 1, 0}})
 	loads.Report(s, id("a"), 2, []ShardLoad{{0, 8, 70, 0}})
@@ -120,15 +120,15 @@ func TestArbiter(t *testing.T) {
 		t.Errorf("%v", down)
 	}
 	// Heard again, but the entry is on its way: nothing renews the lease.
-	beat("a", 1, 3601, Wait)
+	beat("a", 1, 3601, NoResponse)
 	beat("b", 1, 3601, Ack)
 	tick(3602, "")
-	tick(3600+proposeAgain, "down")
-	beat("a", 1, 4601, Wait)
+	tick(3600+reproposeInterval, "down")
+	beat("a", 1, 4601, NoResponse)
 	apply(down[0])
 	beat("b", 1, 4700, Ack)
 	up := tick(4700, "up")
-	beat("a", 1, 4701, Wait)
+	beat("a", 1, 4701, NoResponse)
 	tick(4702, "")
 	apply(up[0])
 	beat("a", 1, 4703, Ack)
@@ -143,10 +143,10 @@ func TestArbiter(t *testing.T) {
 	tick(7305, "")
 	// A newer leader.
 	apply(NewLead(5))
-	beat("a", 2, 7306, Wait)
+	beat("a", 2, 7306, NoResponse)
 	tick(99999, "")
 	a.StepDown()
-	beat("a", 2, 7307, Wait)
+	beat("a", 2, 7307, NoResponse)
 }
 
 // TestHeartbeatsLongAgoDoNotRaise: who is down and silent stays down.
@@ -160,7 +160,7 @@ func TestHeartbeatsLongAgoDoNotRaise(t *testing.T) {
 		t.Errorf("%v", e)
 	}
 	a.Heartbeat(s, id("a"), 1, 5002)
-	if e := a.Tick(s, nil, 5002+heardWithin, 0); len(e) != 0 {
+	if e := a.Tick(s, nil, 5002+maxHeartbeatAge, 0); len(e) != 0 {
 		t.Errorf("%v", e)
 	}
 	a.Heartbeat(s, id("a"), 1, 9000)
@@ -262,7 +262,7 @@ func (w *leaseWorld) step() {
 			w.t.Fatalf("at %d process %d of %s serves, and process %d has its place", w.now, n.process, n.member[:1], m.Incarnation)
 		case m.State == directory.Down:
 			w.t.Fatalf("at %d %s is down and serves", w.now, n.member[:1])
-		case n.applied < m.turned:
+		case n.applied < m.livenessEpoch:
 			w.t.Fatalf("at %d %s serves and does not know that it was down", w.now, n.member[:1])
 		}
 	}
@@ -307,7 +307,7 @@ func (w *leaseWorld) turn() {
 		if !w.calm && w.rng.IntN(300) == 0 {
 			n.silent = !n.silent
 		}
-		if w.now/10%(HeartbeatEvery/10) == int64(i) {
+		if w.now/10%(HeartbeatInterval/10) == int64(i) {
 			w.beat(i)
 		}
 		epoch := w.s.Epoch()

@@ -8,42 +8,42 @@ import (
 )
 
 // leaving marks a member as leaving, if another one can take its shards.
-func (s *State) leaving(e *troupev1.CatalogLeaving) Result {
+func (s *State) applyLeaving(e *troupev1.CatalogLeaving) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
 	case m.Leaving:
-		return same()
+		return unchanged()
 	case s.find(func(o *Member) bool { return o != m && o.AcceptsShards() }) == nil:
-		return refuse(NobodyLeft)
+		return refuse(NoEligibleMember)
 	}
 	m.Leaving = true
-	m.enter(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
-func (s *State) stay(e *troupev1.CatalogStay) Result {
+func (s *State) applyStay(e *troupev1.CatalogStay) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
 	case !m.Leaving:
-		return same()
+		return unchanged()
 	}
 	m.Leaving = false
-	m.enter(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
-func (s *State) left(e *troupev1.CatalogLeft) Result {
+func (s *State) applyLeft(e *troupev1.CatalogLeft) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
 	case !m.Leaving:
 		return refuse(NotLeaving)
-	case s.Owned(m.Number) > 0:
+	case s.ShardCount(m.Number) > 0:
 		return refuse(OwnsShards)
 	}
 	s.remove(m)
@@ -91,8 +91,8 @@ func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
 			return refuse(StalePlan)
 		}
 	}
-	s.count(m.Number, e.GetKeys())
-	s.lose(m.Number, nil, e.GetAt())
+	s.setKeyCounts(m.Number, e.GetKeys())
+	s.discardMemoryState(m.Number, nil, e.GetAt())
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number {
 			s.shards[i].Primary = primaries[i]

@@ -10,7 +10,7 @@ import (
 )
 
 // library has the values of CONFIG that hold for the whole cluster, its scripts and its functions.
-type library struct {
+type sharedConfig struct {
 	settings  []setting // by name
 	scripts   []script  // by sha
 	functions *Functions
@@ -23,7 +23,7 @@ type setting struct{ name, value string }
 type script struct{ sha, body string }
 
 // Setting returns a value of CONFIG that holds for the whole cluster.
-func (l *library) Setting(name string) (value string, ok bool) {
+func (l *sharedConfig) Setting(name string) (value string, ok bool) {
 	i, ok := l.findSetting(name)
 	if !ok {
 		return "", false
@@ -32,17 +32,17 @@ func (l *library) Setting(name string) (value string, ok bool) {
 }
 
 // EachSetting calls f with all settings in the order of names.
-func (l *library) EachSetting(f func(name, value string)) {
+func (l *sharedConfig) EachSetting(f func(name, value string)) {
 	for _, v := range l.settings {
 		f(v.name, v.value)
 	}
 }
 
 // SettingsEpoch returns the epoch of the last change of a setting.
-func (l *library) SettingsEpoch() uint64 { return l.settingsEpoch }
+func (l *sharedConfig) SettingsEpoch() uint64 { return l.settingsEpoch }
 
 // Script returns the body of a script of the library by its SHA1 in hexadecimal.
-func (l *library) Script(sha string) (body string, ok bool) {
+func (l *sharedConfig) Script(sha string) (body string, ok bool) {
 	i, ok := l.findScript(sha)
 	if !ok {
 		return "", false
@@ -51,28 +51,28 @@ func (l *library) Script(sha string) (body string, ok bool) {
 }
 
 // EachScript calls f with all scripts in the order of digests.
-func (l *library) EachScript(f func(sha, body string)) {
+func (l *sharedConfig) EachScript(f func(sha, body string)) {
 	for _, v := range l.scripts {
 		f(v.sha, v.body)
 	}
 }
 
 // ScriptsEpoch returns the epoch of the last change of the library.
-func (l *library) ScriptsEpoch() uint64 { return l.scriptsEpoch }
+func (l *sharedConfig) ScriptsEpoch() uint64 { return l.scriptsEpoch }
 
 // FlushEpoch returns the epoch of the last flush of the library.
-func (l *library) FlushEpoch() uint64 { return l.flushEpoch }
+func (l *sharedConfig) FlushEpoch() uint64 { return l.flushEpoch }
 
-func (l *library) findSetting(name string) (int, bool) {
+func (l *sharedConfig) findSetting(name string) (int, bool) {
 	return slices.BinarySearchFunc(l.settings, name, func(v setting, name string) int { return cmp.Compare(v.name, name) })
 }
 
-func (l *library) findScript(sha string) (int, bool) {
+func (l *sharedConfig) findScript(sha string) (int, bool) {
 	return slices.BinarySearchFunc(l.scripts, sha, func(v script, sha string) int { return cmp.Compare(v.sha, sha) })
 }
 
 // differs refuses settings of a node that joins if the cluster has other values.
-func (l *library) differs(node string, claims []*troupev1.CatalogSetting) Refusal {
+func (l *sharedConfig) checkClaims(node string, claims []*troupev1.CatalogSetting) Refusal {
 	for _, c := range claims {
 		switch value, _ := l.Setting(string(c.GetName())); {
 		case bytes.Equal(digest(node, c.GetName(), []byte(value)), c.GetValue()):
@@ -85,7 +85,7 @@ func (l *library) differs(node string, claims []*troupev1.CatalogSetting) Refusa
 	return Accepted
 }
 
-func (l *library) checkValues() error {
+func (l *sharedConfig) checkValues() error {
 	for i, v := range l.settings {
 		if v.name == "" || i > 0 && v.name <= l.settings[i-1].name {
 			return fmt.Errorf("setting %q is out of order", v.name)

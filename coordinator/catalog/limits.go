@@ -42,5 +42,5 @@ const (
 	maxFailoverHistory = 8
 	// pastIncarnations is how many former incarnations of a member are remembered, so that a late copy of an
 	// entry does not count as one of a new process.
-	pastIncarnations = 8
+	maxPastIncarnations = 8
 )

@@ -20,8 +20,8 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	}
 	long := func(n int) string { return strings.Repeat("x", n) }
 	s := &State{
-		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), cluster: long(MaxText),
-		library: library{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
+		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), clusterName: long(MaxText),
+		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
 	copies := [directory.MaxReplicationFactor - 1]directory.Replica{}
 	for i := range copies {
@@ -29,8 +29,8 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
-			RaftID: math.MaxUint64, Leaving: true, turned: math.MaxUint64, inSyncVersion: math.MaxUint64,
-			past: slices.Repeat([]uint64{math.MaxUint64}, pastIncarnations),
+			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64, inSyncVersion: math.MaxUint64,
+			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: directory.Member{
 				Number: directory.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
 				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, PeerPort: 65535, Incarnation: math.MaxUint64,
@@ -56,7 +56,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
-	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, keptSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
+	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
 	full := len(s.Snapshot())
 	t.Logf("the fullest catalog has %d bytes, %d without settings and scripts", full, bare)
 	if full > MaxSnapshot {

@@ -17,18 +17,18 @@ type ShardLoad struct {
 	// Load is the memory of its records, in LoadUnits.
 	Load int64
 	// Work is how many commands it has run in a second lately.
-	Work int64
+	OpsPerSec int64
 }
 
 // Loads has the reported sizes of all shards, at the leader. Its zero value is empty. It is no part of the
 // state, as it is soon out of date.
-type Loads struct{ shards []reported }
+type Loads struct{ shards []loadReport }
 
-type reported struct {
+type loadReport struct {
 	ShardLoad
-	by          directory.MemberNumber // 0: nobody
+	reporter    directory.MemberNumber // 0: nobody
 	incarnation uint64
-	assigned    directory.Assignment // the shard's, at that time
+	assignment  directory.Assignment // the shard's, at that time
 }
 
 // Report takes a member's report of its shards. It ignores shards that the member does not own, and reports of another
@@ -39,11 +39,11 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 		return
 	}
 	if len(l.shards) != len(s.shards) {
-		l.shards = make([]reported, len(s.shards))
+		l.shards = make([]loadReport, len(s.shards))
 	}
 	for _, v := range loads {
 		if v.Shard >= 0 && v.Shard < len(s.shards) && s.shards[v.Shard].Primary == m.Number {
-			l.shards[v.Shard] = reported{v, m.Number, incarnation, s.shards[v.Shard].Assignment}
+			l.shards[v.Shard] = loadReport{v, m.Number, incarnation, s.shards[v.Shard].Assignment}
 		}
 	}
 }
@@ -57,15 +57,15 @@ func (l *Loads) Load(shard int) int64 {
 }
 
 // work returns how many commands a shard runs in a second, 0 if that is not known.
-func (l *Loads) work(shard int) int64 {
+func (l *Loads) opsPerSec(shard int) int64 {
 	if l == nil || shard >= len(l.shards) {
 		return 0
 	}
-	return l.shards[shard].Work
+	return l.shards[shard].OpsPerSec
 }
 
 // room tells whether a shard fits into a member's maxmemory, as far as is known.
-func (l *Loads) room(s *State, shard int, to *Member) bool {
+func (l *Loads) fits(s *State, shard int, to *Member) bool {
 	text, _ := s.Setting("maxmemory")
 	limit, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || limit <= 0 {
@@ -82,19 +82,19 @@ func (l *Loads) room(s *State, shard int, to *Member) bool {
 
 // Keys returns how many keys the member's shards have, as far as its present incarnation has reported that. For
 // a shard that has moved to it, and that it has not reported yet, the last owner's report counts.
-func (l *Loads) Keys(s *State, n directory.MemberNumber) (keys []Keys) {
+func (l *Loads) Keys(s *State, n directory.MemberNumber) (keys []KeyCount) {
 	m := s.ByNumber(n)
 	if l == nil || m == nil {
 		return nil
 	}
 	for i := range l.shards {
 		v := &l.shards[i]
-		if i >= len(s.shards) || s.shards[i].Primary != n || v.by == 0 {
+		if i >= len(s.shards) || s.shards[i].Primary != n || v.reporter == 0 {
 			continue
 		}
-		told := v.by == n && v.incarnation == m.Incarnation && v.assigned.Epoch == s.shards[i].Epoch
-		if told || v.by != n && v.movedTo(s) {
-			keys = append(keys, Keys{Shard: i, Keys: v.Keys})
+		reported := v.reporter == n && v.incarnation == m.Incarnation && v.assignment.Epoch == s.shards[i].Epoch
+		if reported || v.reporter != n && v.onlyMovedSince(s) {
+			keys = append(keys, KeyCount{Shard: i, Keys: v.Keys})
 		}
 	}
 	return keys
@@ -102,8 +102,8 @@ func (l *Loads) Keys(s *State, n directory.MemberNumber) (keys []Keys) {
 
 // movedTo tells whether nothing has happened to the shard since the report but a move to its present owner: its
 // data is not lost, and the member that reported it is still one.
-func (v *reported) movedTo(s *State) bool {
-	now, by := &s.shards[v.Shard].Assignment, s.ByNumber(v.by)
-	return by != nil && (by.Incarnation == v.incarnation || slices.Contains(by.past, v.incarnation)) &&
-		now.Epoch == v.assigned.Epoch+1 && now.LostAt == v.assigned.LostAt && now.LostKeys == v.assigned.LostKeys
+func (v *loadReport) onlyMovedSince(s *State) bool {
+	current, reporter := &s.shards[v.Shard].Assignment, s.ByNumber(v.reporter)
+	return reporter != nil && (reporter.Incarnation == v.incarnation || slices.Contains(reporter.pastIncarnations, v.incarnation)) &&
+		current.Epoch == v.assignment.Epoch+1 && current.LostAt == v.assignment.LostAt && current.LostKeys == v.assignment.LostKeys
 }

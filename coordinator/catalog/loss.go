@@ -34,7 +34,7 @@ func NewAcknowledgeLoss(through uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_AcknowledgeLoss{AcknowledgeLoss: e}}
 }
 
-func (l *lossLog) acknowledgeLoss(e *troupev1.CatalogAcknowledgeLoss) Result {
+func (l *lossLog) applyAcknowledgeLoss(e *troupev1.CatalogAcknowledgeLoss) Result {
 	if e.GetThrough() > l.lastLoss {
 		return refuse(UnknownLoss)
 	}
@@ -45,7 +45,7 @@ func (l *lossLog) acknowledgeLoss(e *troupev1.CatalogAcknowledgeLoss) Result {
 		}
 	}
 	if len(remaining) == len(l.losses) {
-		return same()
+		return unchanged()
 	}
 	l.losses = remaining
 	return changed()

@@ -22,7 +22,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	dropRetained(s, apply)
 	dropRetained(s, apply)
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	if actions := failoverActions(s, View{}); len(actions) > 0 || apply(delayed).Refused != UnfitTarget {
+	if actions := failoverActions(s, View{}); len(actions) > 0 || apply(delayed).Refused != IneligibleTarget {
 		t.Fatalf("a stale replica is promoted although its primary may return: %v", actions)
 	}
 	restored := New()
@@ -33,7 +33,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	if r := apply(join); r.Refused != FailoverPending {
 		t.Fatalf("the primary has restarted with empty shards: %+v", r)
 	}
-	apply(restored.Before(join, View{}))
+	apply(restored.Prerequisite(join, View{}))
 	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.previous) > 0 {
 		t.Fatalf("%+v, former processes %v", a, s.previous)
 	}

@@ -13,24 +13,24 @@ import (
 
 // Mark is one moment in the logs of all processes.
 type RecoveryPoint struct {
-	Number    uint64     // marks are counted
-	Layout    uint64     // see directory.Directory.Layout
-	Positions []Position // none: there is no such moment. The list is replaced, never changed.
+	Number        uint64        // marks are counted
+	LayoutVersion uint64        // see directory.Directory.Layout
+	Positions     []LogPosition // none: there is no such moment. The list is replaced, never changed.
 }
 
 // Position is where a mark is in the log of a process.
-type Position struct {
+type LogPosition struct {
 	IncarnationID directory.IncarnationID
 	Position      uint64
-	Boot          uint64 // names the start of its machine, 0: not known
+	BootID        uint64 // names the start of its machine, 0: not known
 }
 
 // Of returns where the mark is in a process's log; the zero value if it is not there.
-func (m *RecoveryPoint) Of(p directory.IncarnationID) Position {
-	if i := slices.IndexFunc(m.Positions, func(at Position) bool { return at.IncarnationID == p }); i >= 0 {
+func (m *RecoveryPoint) PositionOf(p directory.IncarnationID) LogPosition {
+	if i := slices.IndexFunc(m.Positions, func(at LogPosition) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
 	}
-	return Position{}
+	return LogPosition{}
 }
 
 // LastMark returns the mark to which the cluster would go back. It has no positions once a shard has changed hands.
@@ -39,8 +39,8 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 	for i := range s.shards {
 		layout += s.shards[i].Epoch
 	}
-	if layout != s.recoveryPoint.Layout {
-		return RecoveryPoint{Number: s.recoveryPoint.Number, Layout: layout}
+	if layout != s.recoveryPoint.LayoutVersion {
+		return RecoveryPoint{Number: s.recoveryPoint.Number, LayoutVersion: layout}
 	}
 	return s.recoveryPoint
 }
@@ -52,20 +52,20 @@ func NewRecoveryPoint(m RecoveryPoint) *Entry {
 }
 
 func (m *RecoveryPoint) encode() *troupev1.CatalogMark {
-	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.Layout}
+	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.LayoutVersion}
 	for _, p := range m.Positions {
-		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.IncarnationID), Position: p.Position, Boot: p.Boot})
+		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.IncarnationID), Position: p.Position, Boot: p.BootID})
 	}
 	return e
 }
 
 func decodeRecoveryPoint(e *troupev1.CatalogMark) (m RecoveryPoint, ok bool) {
-	m = RecoveryPoint{Number: e.GetNumber(), Layout: e.GetLayout()}
+	m = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
 	for _, p := range e.GetPositions() {
 		if p.GetProcess() > directory.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
 		}
-		m.Positions = append(m.Positions, Position{directory.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
+		m.Positions = append(m.Positions, LogPosition{directory.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
 	}
 	return m, true
 }
@@ -81,22 +81,22 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
 	}
 	m.Number = s.recoveryPoint.Number + 1
 	s.recoveryPoint = m
-	return same()
+	return unchanged()
 }
 
 // Restart is what a node with a disk knows of the end of its last process.
 type RestartInfo struct {
-	Stored  []directory.IncarnationID // whose logs its disk has copies of
-	Boot    uint64                    // as in Position
-	Closed  uint64                    // incarnation of the last process that made all of its log durable before it ended
-	Rewound uint64                    // where it has cut off its log, see RewindFirst
+	ReplicaLogs   []directory.IncarnationID // whose logs its disk has copies of
+	BootID        uint64                    // as in Position
+	CleanShutdown uint64                    // incarnation of the last process that made all of its log durable before it ended
+	TruncatedAt   uint64                    // where it has cut off its log, see RewindFirst
 }
 
 // AddTo adds r to a NewJoin.
 func (r RestartInfo) AddTo(join *Entry) {
 	e := join.GetJoin()
-	e.Boot, e.Closed, e.Rewound = r.Boot, r.Closed, r.Rewound
-	for _, p := range r.Stored {
+	e.Boot, e.Closed, e.Rewound = r.BootID, r.CleanShutdown, r.TruncatedAt
+	for _, p := range r.ReplicaLogs {
 		e.Stored = append(e.Stored, uint32(p))
 	}
 }
@@ -104,7 +104,7 @@ func (r RestartInfo) AddTo(join *Entry) {
 // torn tells whether the last process of a member that joins may have lost the end of its log, and there is a mark before that.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	was := last.Of(m.IncarnationID).Boot
+	was := last.PositionOf(m.IncarnationID).BootID
 	return was != 0 && e.GetBoot() != 0 && e.GetBoot() != was && e.GetClosed() != m.Incarnation
 }
 
@@ -117,7 +117,7 @@ func (s *State) allDataNodesDown() bool {
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
 	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
-		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != directory.Down && v.fresh(o) }) == nil
+		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != directory.Down && v.responsive(o) }) == nil
 }
 
 func (s *State) newTruncate() *Entry {
@@ -142,7 +142,7 @@ func (s *State) rollBackToRecoveryPoint() {
 	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
-		m.TruncateAt = cmp.Or(m.TruncateAt, last.Of(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
+		m.TruncateAt = cmp.Or(m.TruncateAt, last.PositionOf(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
@@ -152,7 +152,7 @@ func (s *State) rollBackToRecoveryPoint() {
 // Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
 // which has gone back to the last mark if the member has lost its power, else s.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
-	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{Boot: r.Boot, Closed: r.Closed}) {
+	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{Boot: r.BootID, Closed: r.CleanShutdown}) {
 		return s
 	}
 	next := *s

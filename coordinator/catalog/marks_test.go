@@ -20,8 +20,8 @@ func TestHeirOfAnHeir(t *testing.T) {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
-		if promoted, whole := s.PromotionCandidate(b, nil); whole == dropped || whole && promoted != c {
-			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, promoted.Number, whole)
+		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
+			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, promoted.Number, complete)
 		}
 		if apply(NewFailover(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
@@ -34,7 +34,7 @@ func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := founded(t, 2, "a", "b", "c")
 	copied(t, s, apply, "ab")
 	m := s.LastRecoveryPoint()
-	m.Positions = []Position{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
+	m.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
 	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
@@ -59,19 +59,19 @@ func TestWhenLogsAreCut(t *testing.T) {
 		RestartInfo
 		moved, cut, waits bool
 	}{
-		{name: "all have lost their power", RestartInfo: RestartInfo{Boot: 8}, cut: true},
-		{name: "all were killed", RestartInfo: RestartInfo{Boot: 7}},
-		{name: "the log was closed", RestartInfo: RestartInfo{Boot: 8, Closed: 1}},
-		{name: "another one goes on", up: "c", heard: "c", RestartInfo: RestartInfo{Boot: 8}},
-		{name: "another one is silent", up: "c", RestartInfo: RestartInfo{Boot: 8}, waits: true},
-		{name: "a shard has moved since", RestartInfo: RestartInfo{Boot: 8}, moved: true},
+		{name: "all have lost their power", RestartInfo: RestartInfo{BootID: 8}, cut: true},
+		{name: "all were killed", RestartInfo: RestartInfo{BootID: 7}},
+		{name: "the log was closed", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
+		{name: "another one goes on", up: "c", heard: "c", RestartInfo: RestartInfo{BootID: 8}},
+		{name: "another one is silent", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
+		{name: "a shard has moved since", RestartInfo: RestartInfo{BootID: 8}, moved: true},
 	} {
 		s, _ := marked(t, c.up)
 		if c.moved {
 			s.shards[0].Epoch++
 		}
-		e, v := restart("b", c.RestartInfo), View{Sign: func(m *Member) (Sign, bool) { return Sign{}, m.ID[:1] == c.heard }}
-		if cut := s.Before(e, v).GetRewind() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
+		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, m.ID[:1] == c.heard }}
+		if cut := s.Prerequisite(e, v).GetRewind() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
 			t.Errorf("%s: cut %v, waits %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
 	}
@@ -84,17 +84,17 @@ func TestRewind(t *testing.T) {
 	if r := apply(restart("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
 		t.Errorf("%+v", r)
 	}
-	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Deposed(id("c"), 1) {
+	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a process that has stood still is back: %+v", r)
 	}
-	if err := apply(restart("b", RestartInfo{Rewound: 200, Stored: []directory.IncarnationID{1, 3}})).Err(); err != nil {
+	if err := apply(restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []directory.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {
 		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
 	}
 	forget, _ := s.NewRemove(id("a"), nil, 3)
-	apply(s.Before(forget, View{}))
+	apply(s.Prerequisite(forget, View{}))
 	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
 		t.Errorf("%+v, %+v", a, s.previous)
 	}

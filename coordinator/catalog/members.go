@@ -32,7 +32,7 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 }
 
 // enter sets the member's state from whether it is down and leaving. epoch is that after the present change.
-func (m *Member) enter(down bool, at int64, epoch uint64) {
+func (m *Member) setState(down bool, at int64, epoch uint64) {
 	state := directory.Up
 	if m.Leaving || m.Restarting {
 		state = directory.Leaving
@@ -41,7 +41,7 @@ func (m *Member) enter(down bool, at int64, epoch uint64) {
 		state = directory.Down
 	}
 	if down != (m.State == directory.Down) {
-		m.turned = epoch
+		m.livenessEpoch = epoch
 	}
 	if m.State != state {
 		m.State, m.Since = state, at
@@ -49,7 +49,7 @@ func (m *Member) enter(down bool, at int64, epoch uint64) {
 }
 
 // join adds a member, or one that was a member before.
-func (s *State) join(e *troupev1.CatalogJoin) Result {
+func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
 	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetKept()) > MaxShards {
 		return refuse(Malformed)
@@ -65,7 +65,7 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 		return refuse(NameTaken)
 	}
 	if known == nil || known.Incarnation != m.Incarnation { // else it was looked at before
-		if refused := s.differs(m.ID, e.GetClaims()); refused != Accepted {
+		if refused := s.checkClaims(m.ID, e.GetClaims()); refused != Accepted {
 			return refuse(refused)
 		}
 	}
@@ -73,7 +73,7 @@ func (s *State) join(e *troupev1.CatalogJoin) Result {
 		return s.rejoin(known, m, e)
 	}
 	if len(e.GetKept()) > 0 {
-		return refuse(GivenUp)
+		return refuse(DataAbandoned)
 	}
 	at := 0 // the first gap: numbers start at 1
 	for at < len(s.members) && s.members[at].Number == directory.MemberNumber(at+1) {
@@ -101,65 +101,65 @@ func (s *State) nextIncarnationID() directory.IncarnationID {
 
 // rejoin makes a member one again. In another incarnation its moves have ended, and its shards are empty but for
 // those whose data is on its disk. Its last process must be down, or have ended, as else both would serve.
-func (s *State) rejoin(m *Member, now Member, e *troupev1.CatalogJoin) Result {
-	now.Number, now.past, now.inSyncVersion = m.Number, m.past, m.inSyncVersion
-	if now.Incarnation == m.Incarnation {
-		if now.RaftID != m.RaftID {
+func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
+	next.Number, next.pastIncarnations, next.inSyncVersion = m.Number, m.pastIncarnations, m.inSyncVersion
+	if next.Incarnation == m.Incarnation {
+		if next.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // a process does not lose its log
 		}
-		now.Status, now.Leaving, now.turned, now.IncarnationID, now.InSync = m.Status, m.Leaving, m.turned, m.IncarnationID, m.InSync
-		if now.Stale = m.Stale; now.Member == m.Member {
+		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync = m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
+		if next.Stale = m.Stale; next.Member == m.Member {
 			return Result{Number: m.Number}
 		}
-		*m = now
+		*m = next
 		return Result{Changed: true, Number: m.Number}
 	}
-	if slices.Contains(m.past, now.Incarnation) {
+	if slices.Contains(m.pastIncarnations, next.Incarnation) {
 		return refuse(StaleIncarnation) // a late copy: the process is gone
 	}
 	if m.Incarnation == 0 && len(e.GetKept()) > 0 {
-		return refuse(GivenUp)
+		return refuse(DataAbandoned)
 	}
 	if s.hasUnclaimedShards(m, e) {
-		return refuse(HandedFirst)
+		return refuse(UnclaimedShards)
 	}
-	first := s.heirFirst(m, e, nil)
-	if first == nil && m.DiskID != 0 && m.DiskID != now.DiskID && s.Owned(m.Number) > 0 {
+	first := s.candidateBeforeJoin(m, e, nil)
+	if first == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
 	if m.State != directory.Down && e.GetEnded() != m.Incarnation {
-		return refuse(MayServe)
+		return refuse(PreviousMayServe)
 	}
-	if first != nil || s.staleHeirFirst(m, e, nil) != nil {
+	if first != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
-	if m.TruncateAt != 0 && m.DiskID == now.DiskID && e.GetRewound() != m.TruncateAt {
+	if m.TruncateAt != 0 && m.DiskID == next.DiskID && e.GetRewound() != m.TruncateAt {
 		return Result{Refused: TruncationRequired, Move: m.TruncateAt}
 	}
-	if now.Witness && s.Owned(m.Number) > 0 {
-		return refuse(HasShards)
+	if next.Witness && s.ShardCount(m.Number) > 0 {
+		return refuse(WitnessHasShards)
 	}
-	if now.Witness {
+	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	if m.TruncateAt == 0 && m.DiskID == now.DiskID && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
-		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: now.Since, Node: m.Name, Shards: s.Owned(m.Number)})
+	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
+		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number)})
 	}
-	s.count(m.Number, e.GetKeys())
-	s.lose(m.Number, e, now.Since)
-	s.ended(m, now.DiskID != 0 && now.DiskID == m.DiskID)
+	s.setKeyCounts(m.Number, e.GetKeys())
+	s.discardMemoryState(m.Number, e, next.Since)
+	s.recordRestart(m, next.DiskID != 0 && next.DiskID == m.DiskID)
 	primaries := s.primariesReplicatedOnDisk(m, e)
-	s.end(m)
+	s.retireIncarnation(m)
 	for _, o := range primaries {
 		o.DiskReplica = m.Number
 	}
-	now.IncarnationID, now.past, now.inSyncVersion = s.nextIncarnationID(), m.past, m.inSyncVersion
-	*m = now
+	next.IncarnationID, next.pastIncarnations, next.inSyncVersion = s.nextIncarnationID(), m.pastIncarnations, m.inSyncVersion
+	*m = next
 	return Result{Changed: true, Number: m.Number}
 }
 
 // count sets how many keys the member's shards have.
-func (s *State) count(n directory.MemberNumber, keys []*troupev1.CatalogKeys) {
+func (s *State) setKeyCounts(n directory.MemberNumber, keys []*troupev1.CatalogKeys) {
 	for _, k := range keys {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == n {
 			s.shards[i].keys = max(0, k.GetKeys())
@@ -168,20 +168,20 @@ func (s *State) count(n directory.MemberNumber, keys []*troupev1.CatalogKeys) {
 }
 
 // isIn returns the shards whose data is in what a disk has kept.
-func isIn(shards []shard, kept []*troupev1.CatalogKept) map[int]bool {
-	has := map[int]bool{}
-	for _, k := range kept {
+func matchingShards(shards []shard, stored []*troupev1.CatalogKept) map[int]bool {
+	present := map[int]bool{}
+	for _, k := range stored {
 		if i := int(k.GetShard()); i < len(shards) {
-			has[i] = shards[i].Matches(directory.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
+			present[i] = shards[i].Matches(directory.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
 		}
 	}
-	return has
+	return present
 }
 
 // lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
 // what it joins with, and moves from and to it end. e is nil if it does not come back.
-func (s *State) lose(n directory.MemberNumber, e *troupev1.CatalogJoin, at int64) {
-	has := isIn(s.shards, e.GetKept())
+func (s *State) discardMemoryState(n directory.MemberNumber, e *troupev1.CatalogJoin, at int64) {
+	present := matchingShards(s.shards, e.GetKept())
 	loss := directory.Loss{Kind: directory.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -191,69 +191,69 @@ func (s *State) lose(n directory.MemberNumber, e *troupev1.CatalogJoin, at int64
 		if p.Primary != n {
 			continue
 		}
-		again := !has[i] && s.promotionInterrupted(e, p)
-		if again && p.FromStaleReplica() {
+		resumePromotion := !present[i] && s.promotionInterrupted(e, p)
+		if resumePromotion && p.FromStaleReplica() {
 			p.StaleEpoch++
 		}
-		if p.Epoch++; again { // its next process takes the shard over, from the copy on its disk
+		if p.Epoch++; resumePromotion { // its next process takes the shard over, from the copy on its disk
 			p.UnderReplicated = true
 			continue
 		}
-		if p.PromotedFrom, p.UnderReplicated = 0, false; !has[i] {
-			p.empty(&loss)
+		if p.PromotedFrom, p.UnderReplicated = 0, false; !present[i] {
+			p.resetEmpty(&loss)
 		}
 	}
 	s.recordLoss(loss)
 }
 
 // empty makes a shard begin anew under its epoch, and adds it to a loss.
-func (p *shard) empty(loss *directory.Loss) {
+func (p *shard) resetEmpty(loss *directory.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
 	p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
-	p.SurvivingReplicas = holders{}
-	p.lose(loss.At)
+	p.SurvivingReplicas = incarnationSet{}
+	p.recordLostKeys(loss.At)
 }
 
 // lose records the loss of a shard's data. A loss of no keys does not replace an earlier one of some, as a
 // process may crash again and again.
-func (p *shard) lose(at int64) {
+func (p *shard) recordLostKeys(at int64) {
 	if p.keys > 0 || p.LostKeys == 0 {
 		p.LostAt, p.LostKeys = at, p.keys
 	}
 	p.keys = 0
 }
 
-func (s *State) down(e *troupev1.CatalogDown) Result {
-	m, refused := s.in(e.GetId(), e.GetIncarnation())
+func (s *State) applyDown(e *troupev1.CatalogDown) Result {
+	m, refused := s.lookupIncarnation(e.GetId(), e.GetIncarnation())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetTerm() != s.term:
 		return refuse(StaleTerm) // the new leader may have renewed the lease
 	case m.State == directory.Down:
-		return same()
-	case e.GetTurned() != m.turned:
+		return unchanged()
+	case e.GetTurned() != m.livenessEpoch:
 		return refuse(StaleEpoch)
 	}
-	s.count(m.Number, e.GetKeys())
-	m.enter(true, e.GetAt(), s.epoch+1)
+	s.setKeyCounts(m.Number, e.GetKeys())
+	m.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
-func (s *State) up(e *troupev1.CatalogUp) Result {
-	m, refused := s.in(e.GetId(), e.GetIncarnation())
+func (s *State) applyUp(e *troupev1.CatalogUp) Result {
+	m, refused := s.lookupIncarnation(e.GetId(), e.GetIncarnation())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetTerm() != s.term:
 		return refuse(StaleTerm)
 	case m.State != directory.Down:
-		return same()
+		return unchanged()
 	case m.TruncateAt != 0:
 		return refuse(TruncationRequired)
-	case e.GetTurned() != m.turned:
+	case e.GetTurned() != m.livenessEpoch:
 		return refuse(StaleEpoch)
 	}
-	m.enter(false, e.GetAt(), s.epoch+1)
+	m.setState(false, e.GetAt(), s.epoch+1)
 	return changed()
 }

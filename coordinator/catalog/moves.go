@@ -7,7 +7,7 @@ import (
 )
 
 // moveBegin starts to move a shard. The move's identity is the index of its entry, so it is unique.
-func (s *State) moveBegin(e *troupev1.CatalogMoveBegin) Result {
+func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	if int(e.GetShard()) >= len(s.shards) {
 		return refuse(UnknownShard)
 	}
@@ -22,16 +22,16 @@ func (s *State) moveBegin(e *troupev1.CatalogMoveBegin) Result {
 	case p.MoveTarget != 0:
 		return refuse(Moving)
 	case !to.AcceptsShards() || to.Number == p.Primary:
-		return refuse(UnfitTarget)
+		return refuse(IneligibleTarget)
 	case s.ByNumber(p.Primary).State == directory.Down:
-		return refuse(UnfitSource)
+		return refuse(SourceDown)
 	}
 	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetWhy())
 	return Result{Changed: true, Move: p.MoveID}
 }
 
 // move returns the shard, if it is moving under this identity.
-func (s *State) move(i uint32, move uint64) (*shard, Refusal) {
+func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 	switch {
 	case int(i) >= len(s.shards):
 		return nil, UnknownShard
@@ -43,17 +43,17 @@ func (s *State) move(i uint32, move uint64) (*shard, Refusal) {
 
 // moveCommit makes the target the owner of the shard. It has all the data, so it does not matter whether the
 // source is still up.
-func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
-	p, refused := s.move(e.GetShard(), e.GetMove())
+func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
+	p, refused := s.findMove(e.GetShard(), e.GetMove())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case s.ByNumber(p.MoveTarget).State == directory.Down:
-		return refuse(UnfitTarget)
+		return refuse(IneligibleTarget)
 	}
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.
 	p.PromotedFrom, p.PreferredPrimary, p.UnderReplicated = 0, 0, false
-	p.SurvivingReplicas = holders{}
+	p.SurvivingReplicas = incarnationSet{}
 	p.Epoch++
 	p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
 	p.Primary, p.MoveTarget, p.MoveID = p.MoveTarget, 0, 0
@@ -61,8 +61,8 @@ func (s *State) moveCommit(e *troupev1.CatalogMoveCommit) Result {
 }
 
 // moveAbort ends a move. The owner stays, and so does the epoch.
-func (s *State) moveAbort(e *troupev1.CatalogMoveAbort) Result {
-	p, refused := s.move(e.GetShard(), e.GetMove())
+func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
+	p, refused := s.findMove(e.GetShard(), e.GetMove())
 	if refused != Accepted {
 		return refuse(refused)
 	}

@@ -20,17 +20,17 @@ type incarnationHistory struct {
 }
 
 // tookOver notes a takeover.
-func (p *incarnationHistory) tookOver(t directory.Failover) {
+func (p *incarnationHistory) recordFailover(t directory.Failover) {
 	all := append(slices.Clone(p.failovers), t)
 	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
 }
 
 // ended notes that a member's process has ended and another one follows, which has its data or not.
-func (p *incarnationHistory) ended(m *Member, kept bool) {
+func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	switch {
 	case m.Incarnation == 0: // another member has taken over from it
 		return
-	case !kept:
+	case !dataKept:
 		p.dropPrevious(m.Number)
 		return
 	}
@@ -39,11 +39,11 @@ func (p *incarnationHistory) ended(m *Member, kept bool) {
 }
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
-func (p *incarnationHistory) inherit(m *Member, heir directory.MemberNumber) {
+func (p *incarnationHistory) transferPrevious(m *Member, successor directory.MemberNumber) {
 	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
-			f.Member, f.ResolvedAs, f.SourceLog = heir, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
+			f.Member, f.ResolvedAs, f.SourceLog = successor, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
 		}
 	}
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]

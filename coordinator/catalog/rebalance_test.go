@@ -53,16 +53,16 @@ func TestMovesForLoadArePairsAndRare(t *testing.T) {
 	r := uneven(t)
 	r.report(100, 100, 900, 900)
 	r.at(0, "")
-	r.at(slopeTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
-	r.at(slopeTime+1, "")
+	r.at(sizeImbalanceTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
+	r.at(sizeImbalanceTime+1, "")
 	r.apply(NewMoveCommit(2, r.s.Assignment(2).MoveID))
-	r.at(slopeTime+2, "")
+	r.at(sizeImbalanceTime+2, "")
 	r.apply(NewMoveCommit(0, r.s.Assignment(0).MoveID))
 	r.report(900, 100, 100, 900)
-	r.at(slopeTime+3, "")
-	r.at(slopeTime+loadTime-1, "")
-	r.control.Rebalance(slopeTime + loadTime - 1)
-	r.at(slopeTime+loadTime-1, "move shard 0 of epoch 3 from 1 to 2: load; move shard 1 of epoch 2 from 2 to 1: load")
+	r.at(sizeImbalanceTime+3, "")
+	r.at(sizeImbalanceTime+loadMoveInterval-1, "")
+	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
+	r.at(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 of epoch 3 from 1 to 2: load; move shard 1 of epoch 2 from 2 to 1: load")
 }
 
 // The loads of a benchmark that deletes all and writes it again are of different
@@ -89,8 +89,8 @@ func TestMovesForLoadWaitUntilItLasts(t *testing.T) {
 		r.at(now, "") // one look at which all is even, and the time begins anew
 		now += 100
 		r.report(100, 100, 900, 900)
-		r.quiet(now, now+slopeTime)
-		now += slopeTime
+		r.quiet(now, now+sizeImbalanceTime)
+		now += sizeImbalanceTime
 	}
 	r.at(now, moves)
 }
@@ -109,40 +109,40 @@ func TestRebalanceTakesASlopeAsItIs(t *testing.T) {
 	r.control.Rebalance(1)
 	r.at(1, "")
 	r.report(100, 100, 900, 900)
-	r.quiet(2, 2+slopeTime)
+	r.quiet(2, 2+sizeImbalanceTime)
 }
 
 func TestSmallSlopeIsLeft(t *testing.T) {
 	r := uneven(t)
 	r.report(1, 1, 33, 33) // 64 MiB, nearly twice the mean
-	r.quiet(0, 2*loadTime)
+	r.quiet(0, 2*loadMoveInterval)
 	r.report(1, 1, 33, 34)
-	r.at(2*loadTime, "")
-	r.at(2*loadTime+slopeTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
+	r.at(2*loadMoveInterval, "")
+	r.at(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
 }
 
 // work lets the owners tell of shards of one size that run so many thousand commands a second.
 func (r *slopes) work(of ...int64) {
 	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{Shard: i, Load: 500, Work: 1000 * n}})
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
 	}
 }
 
 func TestMovesForCommands(t *testing.T) {
 	r := uneven(t)
 	r.work(1, 1, 50, 50)
-	r.quiet(0, busyTime)
-	r.at(busyTime, "move shard 2 of epoch 1 from 1 to 2: busy; move shard 0 of epoch 2 from 2 to 1: busy")
+	r.quiet(0, opsImbalanceTime)
+	r.at(opsImbalanceTime, "move shard 2 of epoch 1 from 1 to 2: busy; move shard 0 of epoch 2 from 2 to 1: busy")
 
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} { // one hot shard; little to do; nearly even
 		r = uneven(t)
 		r.work(work...)
-		r.quiet(0, 2*loadTime)
+		r.quiet(0, 2*loadMoveInterval)
 	}
 	r = uneven(t)
 	r.apply(NewSettings("rebalance-min-ops", "0"))
 	r.work(1, 1, 50, 50)
-	r.quiet(0, 2*loadTime)
+	r.quiet(0, 2*loadMoveInterval)
 }
 
 // A shard has the copies of its owner. So it does not move to a member that is still waiting for its own, unless they do not come.
@@ -153,7 +153,7 @@ func TestMovesWaitForCopies(t *testing.T) {
 		copied(t, s, apply, "ab")
 		apply(NewLeaving(id("a"), 1))
 		control, now := NewController(0), int64(ReplicaWaitTimeout-1)
-		if got := decided(s, control.begins(s, View{Now: now})); got != "" {
+		if got := decided(s, control.beginMoves(s, View{Now: now})); got != "" {
 			t.Fatal("b has no copy:", got)
 		}
 		if come {
@@ -161,7 +161,7 @@ func TestMovesWaitForCopies(t *testing.T) {
 		} else {
 			now++
 		}
-		if got := decided(s, control.begins(s, View{Now: now})); got != move {
+		if got := decided(s, control.beginMoves(s, View{Now: now})); got != move {
 			t.Errorf("its copy comes: %v; %q, want %q", come, got, move)
 		}
 	}

@@ -6,7 +6,7 @@ import "github.com/troupedb/troupe/actors/directory"
 // The others are forgotten, and their shards go to those that stay: with their data where these have copies, else empty. It is for a replica that has lost
 // its quorum for good. It is no entry of the log: the other members of the new cluster get the state as a
 // snapshot.
-func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int64) error {
+func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at int64) error {
 	if s.clusterID == "" || !isID(id) {
 		return Malformed
 	}
@@ -14,7 +14,7 @@ func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int
 	if err := next.Restore(s.Snapshot()); err != nil {
 		return err
 	}
-	if err := next.goOn(here, loads, at); err != nil {
+	if err := next.removeMissingMembers(present, loads, at); err != nil {
 		return err
 	}
 	next.origin, _ = s.Origin()
@@ -25,13 +25,13 @@ func (s *State) Recover(id string, here func(*Member) bool, loads *Loads, at int
 
 // Rebuild returns the state of a cluster whose catalog is lost, with the member that is left and what its disk has of
 // shards. found is a NewBootstrap. As with Recover this is no entry of the log.
-func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.StoredShard) (*State, error) {
+func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []directory.StoredShard) (*State, error) {
 	next := New()
 	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
 		return nil, r.Refused
 	}
 	next.origin, next.recoveries = origin, uint32(recoveries)+1
-	for _, k := range kept {
+	for _, k := range stored {
 		if k.Shard >= len(next.shards) {
 			return nil, Malformed
 		}
@@ -40,30 +40,30 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, kept []directory.S
 		next.applied = max(next.applied, k.MoveID)
 	}
 	next.recordLoss(directory.Loss{
-		Kind: directory.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(kept),
+		Kind: directory.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(stored),
 	})
 	return next, next.check()
 }
 
 // goOn forgets the members that are not here.
-func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
-	var gone []string
+func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, at int64) error {
+	var missing []string
 	for i := range s.members {
 		m := &s.members[i]
-		if !here(m) {
-			gone = append(gone, m.ID)
+		if !present(m) {
+			missing = append(missing, m.ID)
 		}
-		if here(m) && s.mayHaveStopped(m) { // it has not, and may be needed as an heir
+		if present(m) && s.mayHaveStopped(m) { // it has not, and may be needed as an heir
 			m.Restarting = false
 		}
-		m.enter(!here(m), at, s.epoch+1)
+		m.setState(!present(m), at, s.epoch+1)
 	}
-	if len(gone) == len(s.members) {
-		return NobodyLeft
+	if len(missing) == len(s.members) {
+		return NoEligibleMember
 	}
 	s.epoch++
 	s.applied = max(s.applied, s.epoch)
-	for _, id := range gone {
+	for _, id := range missing {
 		m := s.ByID(id)
 		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
 			if r := s.Apply(s.applied+1, NewFailover(m, promoted, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
@@ -83,15 +83,15 @@ func (s *State) goOn(here func(*Member) bool, loads *Loads, at int64) error {
 
 // Missing returns how many shards the members have that are not here, nor their copies, and how many keys these had. known is
 // false if that was not reported for all of them.
-func (s *State) Missing(here func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
+func (s *State) Missing(present func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
 	known = true
 	for i := range s.members {
 		m := &s.members[i]
-		if _, whole := s.PromotionCandidate(m, here); !here(m) && !whole {
-			told := loads.Keys(s, m.Number)
-			shards += s.Owned(m.Number)
-			known = known && len(told) == s.Owned(m.Number)
-			for _, k := range told {
+		if _, complete := s.PromotionCandidate(m, present); !present(m) && !complete {
+			reported := loads.Keys(s, m.Number)
+			shards += s.ShardCount(m.Number)
+			known = known && len(reported) == s.ShardCount(m.Number)
+			for _, k := range reported {
 				keys += k.Keys
 			}
 		}

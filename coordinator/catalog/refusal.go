@@ -21,31 +21,31 @@ const (
 	NotDown
 	NotLeaving
 	OwnsShards
-	NobodyLeft
+	NoEligibleMember
 	UnknownShard
 	StaleEpoch
 	StalePlan
 	Moving
 	NotMoving
-	UnfitSource
-	UnfitTarget
+	SourceDown
+	IneligibleTarget
 	TooManySettings
 	TooManyScripts
 	SettingDiffers
 	SettingMissing
 	NameTaken
-	MayServe
-	GivenUp
+	PreviousMayServe
+	DataAbandoned
 	DiskMissing
 	UnsupportedVersion
 	TooManyReplicas
 	FailoverPending
 	ShardMissing
 	ReplicaRequired
-	HasShards
+	WitnessHasShards
 	TruncationRequired
-	OthersUnheard
-	HandedFirst
+	AwaitingPeers
+	UnclaimedShards
 	UnknownLoss
 )
 
@@ -64,31 +64,31 @@ var refusals = [...]string{
 	NotDown:            "the member is not down",
 	NotLeaving:         "the member is not leaving",
 	OwnsShards:         "the member owns shards",
-	NobodyLeft:         "nobody is left to take its shards",
+	NoEligibleMember:   "nobody is left to take its shards",
 	UnknownShard:       "no such shard",
 	StaleEpoch:         "the epoch is another by now",
 	StalePlan:          "the new owners do not fit any more",
 	Moving:             "the shard is moving already",
 	NotMoving:          "there is no such move",
-	UnfitSource:        "the shard's owner is down",
-	UnfitTarget:        "the member cannot take the shard",
+	SourceDown:         "the shard's owner is down",
+	IneligibleTarget:   "the member cannot take the shard",
 	TooManySettings:    "there are too many settings, or they are too long",
 	TooManyScripts:     "the library of scripts is full: SCRIPT FLUSH empties it",
 	SettingDiffers:     "the cluster has another value of a setting",
 	SettingMissing:     "the cluster has no value of a setting",
 	NameTaken:          "another member has this name",
-	MayServe:           "the member's last process may still serve",
-	GivenUp:            "the cluster goes on without the data that the node has",
+	PreviousMayServe:   "the member's last process may still serve",
+	DataAbandoned:      "the cluster goes on without the data that the node has",
 	DiskMissing:        "the data of the member's shards was in another folder",
 	UnsupportedVersion: "this release of Troupe does not support the cluster version in force: run the same release as the other nodes",
 	TooManyReplicas:    "the member's data has as many copies as it can",
 	FailoverPending:    "a copy of what the member's last process had takes over first",
 	ShardMissing:       "the copy does not have a shard that others have",
 	ReplicaRequired:    "the owner reaches nobody, and its copy is up: that takes over",
-	HasShards:          "the member has shards, which a witness does not keep: drain it first",
+	WitnessHasShards:   "the member has shards, which a witness does not keep: drain it first",
 	TruncationRequired: "the cluster has lost its power, and the member's log must be cut off at the last mark",
-	OthersUnheard:      "it is not known yet whether the other members have lost their power too",
-	HandedFirst:        "shards were handed over to the member's last process: it must look for them on its disk",
+	AwaitingPeers:      "it is not known yet whether the other members have lost their power too",
+	UnclaimedShards:    "shards were handed over to the member's last process: it must look for them on its disk",
 	UnknownLoss:        "no loss of data has this ID",
 }
 
@@ -125,6 +125,6 @@ func (r Result) Err() error {
 func refuse(r Refusal) Result { return Result{Refused: r} }
 
 // same accepts an entry that has no effect.
-func same() Result { return Result{} }
+func unchanged() Result { return Result{} }
 
 func changed() Result { return Result{Changed: true} }

@@ -15,15 +15,15 @@ import (
 
 // NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
 // it any more.
-func NewGracefulRestart(m *Member, over bool, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.incarnationRef().encode(), At: at, Over: over}}}
+func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.incarnationRef().encode(), At: at, Over: cancel}}}
 }
 
 // NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
-func NewHandOver(m *Member, to IncarnationRef, shards []directory.StoredShard, lent bool) *Entry {
+func NewSwitchover(m *Member, to IncarnationRef, shards []directory.StoredShard, temporary bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
-		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeKept(shards), Lent: lent, Copied: m.inSyncVersion,
+		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Lent: temporary, Copied: m.inSyncVersion,
 	}}}
 }
 
@@ -35,36 +35,36 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
 	case m.Incarnation != e.GetProcess().GetIncarnation(): // 0, if another member has taken over from it
 		return refuse(StaleIncarnation)
 	case m.Restarting != e.GetOver():
-		return same()
+		return unchanged()
 	}
 	if m.Restarting = !e.GetOver(); !m.Restarting && m.State == directory.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
-	m.enter(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
 // ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
 // in time, and lends those shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
-	return m.Restarting && s.Owned(m.Number) == 0
+	return m.Restarting && s.ShardCount(m.Number) == 0
 }
 
 // keepLent makes shards stay where they are that a member has lent.
-func (s *State) clearPreferredPrimary(by directory.MemberNumber) {
+func (s *State) clearPreferredPrimary(member directory.MemberNumber) {
 	for i := range s.shards {
-		if s.shards[i].PreferredPrimary == by {
+		if s.shards[i].PreferredPrimary == member {
 			s.shards[i].PreferredPrimary = 0
 		}
 	}
 }
 
 func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
-	primary, refused := s.is(e.GetOwner())
+	primary, refused := s.lookupRef(e.GetOwner())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	to, refused := s.is(e.GetTo())
+	to, refused := s.lookupRef(e.GetTo())
 	if refused != Accepted {
 		return refuse(refused)
 	}
@@ -82,18 +82,18 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 	}
 	switch {
 	case done == len(e.GetShards()):
-		return same()
+		return unchanged()
 	case done > 0:
 		return refuse(StalePlan)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	case to == primary || !to.AcceptsShards() || primary.State == directory.Down || e.GetLent() && !primary.Restarting:
-		return refuse(UnfitTarget)
+		return refuse(IneligibleTarget)
 	}
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas = to.Number, 0, 0, 0, holders{}
+		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas = to.Number, 0, 0, 0, incarnationSet{}
 		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated = p.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetLent() {
 			p.PreferredPrimary = primary.Number
@@ -115,14 +115,14 @@ func (s *State) replaceAfterSeconds() int64 {
 // are handed on only as one's own, and a member that is to rest needs a partner that is there.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
-	away := func(n directory.MemberNumber) bool { return s.ByNumber(n).Restarting }
+	restarting := func(n directory.MemberNumber) bool { return s.ByNumber(n).Restarting }
 	stuck := func(o directory.Member) bool {
-		if o.State != directory.Leaving || s.Owned(o.Number) == 0 {
+		if o.State != directory.Leaving || s.ShardCount(o.Number) == 0 {
 			return false
 		}
 		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
 		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.PreferredPrimary == m.Number }) ||
-			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, away)) == 0
+			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
 	}
 	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.AcceptsShards() })
 }
@@ -137,7 +137,7 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
 			actions = append(actions, Propose{NewGracefulRestart(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
 		}
-		if to := c.heir(s, v, c.wanted(s, v)); m.RaftID == v.Raft.Self && to != 0 {
+		if to := c.nextLeader(s, v, c.desiredVoters(s, v)); m.RaftID == v.Raft.Self && to != 0 {
 			actions = append(actions, Transfer{to})
 		}
 	}
@@ -147,14 +147,14 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 // unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
 // by a Kept without epoch and move that it has looked there in vain.
 func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
-	has := isIn(s.shards, e.GetKept())
+	present := matchingShards(s.shards, e.GetKept())
 	for _, k := range e.GetKept() {
 		if k.GetEpoch() == 0 && k.GetMove() == 0 {
-			has[int(k.GetShard())] = true
+			present[int(k.GetShard())] = true
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !has[i] && s.hasReplicaLog(e, p.PromotedFrom) {
+		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !present[i] && s.hasReplicaLog(e, p.PromotedFrom) {
 			return m.DiskID == e.GetMember().GetDisk()
 		}
 	}

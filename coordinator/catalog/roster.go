@@ -6,35 +6,35 @@ import (
 )
 
 // roster has the members.
-type roster struct{ members []Member } // by number
+type memberList struct{ members []Member } // by number
 
 // Members returns the members in the order of numbers. The caller must not change them, nor use them after the
 // next entry.
-func (r *roster) Members() []Member { return r.members }
+func (r *memberList) Members() []Member { return r.members }
 
 // ByID returns the member with this identity, nil if there is none.
-func (r *roster) ByID(id string) *Member {
+func (r *memberList) ByID(id string) *Member {
 	return r.find(func(m *Member) bool { return m.ID == id })
 }
 
 // ByNumber returns the member with this number, nil if there is none.
-func (r *roster) ByNumber(n directory.MemberNumber) *Member {
+func (r *memberList) ByNumber(n directory.MemberNumber) *Member {
 	return r.find(func(m *Member) bool { return m.Number == n })
 }
 
 // ByName returns the member with this name, nil if there is none.
-func (r *roster) ByName(name string) *Member {
+func (r *memberList) ByName(name string) *Member {
 	return r.find(func(m *Member) bool { return m.Name == name && name != "" })
 }
 
 // ByRaftID returns the member with this raft id, nil if there is none.
-func (r *roster) ByRaftID(id uint64) *Member {
+func (r *memberList) ByRaftID(id uint64) *Member {
 	return r.find(func(m *Member) bool { return m.RaftID == id })
 }
 
-func (r *roster) find(is func(*Member) bool) *Member {
+func (r *memberList) find(match func(*Member) bool) *Member {
 	for i := range r.members {
-		if is(&r.members[i]) {
+		if match(&r.members[i]) {
 			return &r.members[i]
 		}
 	}
@@ -42,7 +42,7 @@ func (r *roster) find(is func(*Member) bool) *Member {
 }
 
 // in returns the member with this identity, if this is its incarnation.
-func (r *roster) in(id []byte, incarnation uint64) (*Member, Refusal) {
+func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, Refusal) {
 	m := r.ByID(string(id))
 	switch {
 	case m == nil:
@@ -54,13 +54,13 @@ func (r *roster) in(id []byte, incarnation uint64) (*Member, Refusal) {
 }
 
 // is returns the member whose present process this is.
-func (r *roster) is(p *troupev1.CatalogProcess) (*Member, Refusal) {
-	return r.in(p.GetId(), p.GetIncarnation())
+func (r *memberList) lookupRef(p *troupev1.CatalogProcess) (*Member, Refusal) {
+	return r.lookupIncarnation(p.GetId(), p.GetIncarnation())
 }
 
 // dropCopies removes the copies that a member has of others' logs.
-func (r *roster) dropReplicasOn(by directory.MemberNumber) {
+func (r *memberList) dropReplicasOn(member directory.MemberNumber) {
 	for i := range r.members {
-		r.members[i].dropReplicaOn(by)
+		r.members[i].dropReplicaOn(member)
 	}
 }

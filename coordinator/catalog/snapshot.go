@@ -13,7 +13,7 @@ import (
 // Snapshot returns the whole state, the same bytes for the same state.
 func (s *State) Snapshot() []byte {
 	e := &troupev1.CatalogSnapshot{
-		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.cluster),
+		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.clusterName),
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused, Functions: s.functions,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
@@ -26,7 +26,7 @@ func (s *State) Snapshot() []byte {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
 			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.MoveTarget), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, Brought: p.SourceMoveID,
-			Taken: uint32(p.PromotedFrom), Bare: p.UnderReplicated, Home: uint32(p.PreferredPrimary), Holders: encodeHolders(p.SurvivingReplicas), Why: uint32(p.MoveReason),
+			Taken: uint32(p.PromotedFrom), Bare: p.UnderReplicated, Home: uint32(p.PreferredPrimary), Holders: encodeIncarnationSet(p.SurvivingReplicas), Why: uint32(p.MoveReason),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.ClusterModePort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
-		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.past, Turned: m.turned, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
+		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.pastIncarnations, Turned: m.livenessEpoch, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		Disk: m.DiskID, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.DiskReplica), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
@@ -75,7 +75,7 @@ func (s *State) Restore(data []byte) error {
 	}
 	n := &State{
 		applied: e.GetApplied(), epoch: e.GetEpoch(), term: e.GetTerm(),
-		clusterID: string(e.GetClusterId()), cluster: string(e.GetCluster()),
+		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(), clusterVersion: e.GetClusterVersion(),
 	}
 	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
@@ -90,9 +90,9 @@ func (s *State) Restore(data []byte) error {
 		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxIncarnationID {
 			return errors.New("restore catalog: a member makes no sense")
 		}
-		m.Number, m.Leaving, m.Restarting, m.past = directory.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
-		m.enter(v.GetDown(), v.GetSince(), 0)
-		m.turned, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
+		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = directory.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
+		m.setState(v.GetDown(), v.GetSince(), 0)
+		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
 		m.DiskReplica, m.TruncateAt = directory.MemberNumber(v.GetStoredAt()), v.GetRewind()
 		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
@@ -132,22 +132,22 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
-		held, ok := decodeHolders(v.GetHolders())
+		surviving, ok := decodeIncarnationSet(v.GetHolders())
 		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxIncarnationID {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
 			Primary: directory.MemberNumber(v.GetOwner()), Epoch: v.GetEpoch(), MoveTarget: directory.MemberNumber(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetBrought(),
-			PromotedFrom: directory.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: directory.MemberNumber(v.GetHome()), SurvivingReplicas: held, MoveReason: uint8(v.GetWhy()),
+			PromotedFrom: directory.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: directory.MemberNumber(v.GetHome()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}
 	return nil
 }
 
-func encodeHolders(all holders) (e []uint32) {
-	if all == (holders{}) {
+func encodeIncarnationSet(all incarnationSet) (e []uint32) {
+	if all == (incarnationSet{}) {
 		return nil
 	}
 	for _, p := range all {
@@ -156,7 +156,7 @@ func encodeHolders(all holders) (e []uint32) {
 	return e
 }
 
-func decodeHolders(e []uint32) (all holders, ok bool) {
+func decodeIncarnationSet(e []uint32) (all incarnationSet, ok bool) {
 	for i, p := range e {
 		if i >= len(all) || p > directory.MaxIncarnationID {
 			return all, false

@@ -35,14 +35,14 @@ func (s *State) releaseStale(m *Member) {
 
 // staleHeir returns the most recent stale replica of m that is up and for which fit, which may be nil, is true. It
 // returns nil if there is none, if m has no shards, or if an in-sync replica is up.
-func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
-	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.Owned(m.Number) == 0 {
+func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
+	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
 		return nil
 	}
 	for _, c := range m.Stale {
-		by := s.ByNumber(c.Member)
-		if by != nil && by.IncarnationID == c.IncarnationID && by.State != directory.Down && !s.mayHaveStopped(by) && (fit == nil || fit(by)) {
-			return by
+		replica := s.ByNumber(c.Member)
+		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != directory.Down && !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
+			return replica
 		}
 	}
 	return nil
@@ -50,9 +50,9 @@ func (s *State) staleHeir(m *Member, fit func(*Member) bool) *Member {
 
 // staleHeirFirst returns the stale replica to promote before m's next process joins, or nil if there is none or the
 // new process may have the data itself.
-func (s *State) staleHeirFirst(m *Member, join *troupev1.CatalogJoin, fit func(*Member) bool) *Member {
+func (s *State) staleCandidateBeforeJoin(m *Member, join *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
 	if m.DiskID != 0 || len(join.GetKept()) > 0 {
 		return nil
 	}
-	return s.staleHeir(m, fit)
+	return s.staleCandidate(m, eligible)
 }

@@ -13,10 +13,10 @@ type Member struct {
 	// RaftID is its identity in the catalog's group.
 	RaftID uint64
 	// Leaving: it was told to leave, even if it is down now.
-	Leaving       bool
-	turned        uint64   // the epoch at which it went down or came up last
-	past          []uint64 // earlier incarnations, the latest last
-	inSyncVersion uint64   // the epoch at which Copies changed last
+	Leaving          bool
+	livenessEpoch    uint64   // the epoch at which it went down or came up last
+	pastIncarnations []uint64 // earlier incarnations, the latest last
+	inSyncVersion    uint64   // the epoch at which Copies changed last
 }
 
 // shard is a shard's assignment, and how many keys it was last known to have.
@@ -33,13 +33,13 @@ type State struct {
 	term      uint64 // of the newest leader, whose word counts
 	clusterID string // "": not bootstrapped
 	// origin is the identity with which the cluster was founded, if it was recovered since.
-	origin     string
-	recoveries uint32
-	cluster    string
-	roster
+	origin      string
+	recoveries  uint32
+	clusterName string
+	memberList
 	incarnationHistory
 	shards []shard
-	library
+	sharedConfig
 	lossLog
 	paused bool
 	// clusterVersion is the cluster version in force. See ClusterVersion.
@@ -59,7 +59,7 @@ func (s *State) Applied() uint64 { return s.applied }
 func (s *State) Term() uint64 { return s.term }
 
 // Cluster returns the cluster's identity and name, "" before there is one.
-func (s *State) Cluster() (id, name string) { return s.clusterID, s.cluster }
+func (s *State) Cluster() (id, name string) { return s.clusterID, s.clusterName }
 
 // Origin returns the identity with which the cluster was founded, and how often it was
 // recovered since, each time under another identity.
@@ -77,7 +77,7 @@ func (s *State) Assignment(i int) directory.Assignment { return s.shards[i].Assi
 func (s *State) Paused() bool { return s.paused }
 
 // Owned returns how many shards a member has.
-func (s *State) Owned(n directory.MemberNumber) (count int) {
+func (s *State) ShardCount(n directory.MemberNumber) (count int) {
 	for i := range s.shards {
 		if s.shards[i].Primary == n {
 			count++
@@ -93,7 +93,7 @@ func (s *State) Topology(slots *directory.Slots, self string, leader uint64, vot
 		panic("catalog: a directory of another number of shards")
 	}
 	d := &directory.Topology{
-		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.cluster, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
+		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
 	}

@@ -27,7 +27,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		who = &Member{Member: directory.Member{ID: id("e"), Incarnation: 1}}
 	}
 	late := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
-	keys := []Keys{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
+	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
 	at := int64(rapid.IntRange(0, 1000).Draw(t, "at"))
 	if s.Shards() > 0 && rapid.Bool().Draw(t, "of copies") {
 		return randomCopyEntry(t, s, who)
@@ -39,7 +39,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.Disk = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has kept data") {
-			Keep(join, []directory.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
+			AddStoredShards(join, []directory.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
 		}
 		return join
 	case 2:
@@ -78,33 +78,33 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	if other == nil {
 		other = &s.Members()[0]
 	}
-	var has []directory.StoredShard
+	var present []directory.StoredShard
 	for i := range s.Shards() {
 		if rapid.IntRange(0, 9).Draw(t, "has") > 0 {
-			has = append(has, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
+			present = append(present, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
 	primary := *who
 	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "about copies") {
 	case 0, 1, 2:
-		return NewReplicaAdd(&primary, other.incarnationRef(), has)
+		return NewReplicaAdd(&primary, other.incarnationRef(), present)
 	case 3:
 		return NewReplicaDrop(&primary, other.incarnationRef(), false)
 	case 4:
-		return NewCovered(&primary, has[:len(has)/2])
+		return NewMarkReplicated(&primary, present[:len(present)/2])
 	case 5:
 		return NewDown(who, s.Term(), nil, 1)
 	case 6, 7:
 		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
-		has = slices.DeleteFunc(has, func(k directory.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
-		return NewHandOver(who, other.incarnationRef(), has, rapid.Bool().Draw(t, "lent"))
+		present = slices.DeleteFunc(present, func(k directory.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
+		return NewSwitchover(who, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
 	}
 	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
 		other = promoted
 	}
-	return NewFailover(who, other, rapid.Bool().Draw(t, "ended"), []Keys{{0, 3}}, 1)
+	return NewFailover(who, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
 }
 
 // TestAnyEntriesKeepTheCatalogWhole: one owner a shard, epochs never go back, what is
@@ -321,7 +321,7 @@ func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
 }
 
 // again is how a member joins whose last process, the one before this, has ended.
-func again(letter string, incarnation, raftID uint64, keys []Keys, at int64) *Entry {
+func again(letter string, incarnation, raftID uint64, keys []KeyCount, at int64) *Entry {
 	join := NewJoin(someone(letter, incarnation, raftID), keys, at)
 	join.GetJoin().Ended = incarnation - 1
 	return join
@@ -347,7 +347,7 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 	s, apply := founded(t, 2, "a", "b")
 	apply(NewMoveBegin(0, 1, id("b")))
 	apply(NewSettings("a", "1", "b", "2"))
-	whole := s.Snapshot()
+	complete := s.Snapshot()
 	for name, spoil := range map[string]func(e *troupev1.CatalogSnapshot){
 		"no owner":         func(e *troupev1.CatalogSnapshot) { e.Shards[0].Owner = 9 },
 		"owner too great":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Owner = 1<<16 + 1 },
@@ -366,7 +366,7 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 		"from the future":  func(e *troupev1.CatalogSnapshot) { e.SettingsEpoch = 99 },
 		"applied nothing":  func(e *troupev1.CatalogSnapshot) { e.Applied = 1 },
 	} {
-		e, err := troupev1.DecodeCatalogSnapshot(whole)
+		e, err := troupev1.DecodeCatalogSnapshot(complete)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -378,7 +378,7 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 	if err := s.Restore([]byte{0xff}); err == nil {
 		t.Error("nonsense was taken")
 	}
-	if !bytes.Equal(s.Snapshot(), whole) {
+	if !bytes.Equal(s.Snapshot(), complete) {
 		t.Error("what was refused has changed the state")
 	}
 	if err := New().Restore(New().Snapshot()); err != nil {
@@ -413,7 +413,7 @@ func TestEveryRefusalHasWords(t *testing.T) {
 // FuzzApply: no bytes in the log harm the catalog.
 func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
-		NewBootstrap(id("c"), "c", 4, someone("a", 1, 1), 0), NewJoin(someone("b", 2, 9), []Keys{{1, 2}}, 3), NewLead(3),
+		NewBootstrap(id("c"), "c", 4, someone("a", 1, 1), 0), NewJoin(someone("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
 		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"), NewScriptFlush(),
 		{Change: &troupev1.CatalogEntry_Forget{Forget: &troupev1.CatalogForget{Id: []byte(id("b")), Owners: []*troupev1.CatalogOwner{{Shard: 9}}}}},
 		{Change: &troupev1.CatalogEntry_CopyAdd{}}, {Change: &troupev1.CatalogEntry_CopyDrop{}}, {Change: &troupev1.CatalogEntry_Covered{}},

@@ -23,13 +23,13 @@ func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
 }
 
 func (s *State) applySettingsSwap(e *troupev1.CatalogSettingsSwap) Result {
-	if s.differs("", e.GetClaims()) == Accepted {
-		return s.set(e.GetSettings())
+	if s.checkClaims("", e.GetClaims()) == Accepted {
+		return s.applySettings(e.GetSettings())
 	}
 	for _, v := range e.GetSettings() {
-		if has, _ := s.Setting(string(v.GetName())); has != string(v.GetValue()) {
+		if value, _ := s.Setting(string(v.GetName())); value != string(v.GetValue()) {
 			return refuse(StaleEpoch)
 		}
 	}
-	return same() // the entry was proposed twice
+	return unchanged() // the entry was proposed twice
 }

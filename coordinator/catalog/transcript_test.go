@@ -74,9 +74,9 @@ func (a args) word(i int) string {
 }
 
 // keys reads keys=shard:n,shard:n.
-func (a args) keys() (keys []Keys) {
+func (a args) keys() (keys []KeyCount) {
 	for pair := range strings.SplitSeq(a.values["keys"], ",") {
-		var k Keys
+		var k KeyCount
 		if n, _ := fmt.Sscanf(pair, "%d:%d", &k.Shard, &k.Keys); n == 2 {
 			keys = append(keys, k)
 		}
@@ -95,16 +95,16 @@ func (a args) loads(s *State) *Loads {
 }
 
 // kept reads kept=shard:epoch,shard:m7, where 7 is a move.
-func (a args) kept() (kept []directory.StoredShard) {
+func (a args) kept() (stored []directory.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["kept"], ",") {
 		var k directory.StoredShard
 		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.MoveID); n == 2 {
-			kept = append(kept, k)
+			stored = append(stored, k)
 		} else if n, _ := fmt.Sscanf(pair, "%d:%d", &k.Shard, &k.Epoch); n == 2 {
-			kept = append(kept, k)
+			stored = append(stored, k)
 		}
 	}
-	return kept
+	return stored
 }
 
 func (p *play) member(a args) Member {
@@ -129,7 +129,7 @@ func (p *play) entry(command string, a args) *Entry {
 	}
 	judged := *who
 	judged.Incarnation = a.number("inc", who.Incarnation)
-	judged.turned = a.number("turned", who.turned)
+	judged.livenessEpoch = a.number("turned", who.livenessEpoch)
 	judged.inSyncVersion = a.number("copied", who.inSyncVersion)
 	switch command {
 	case "bootstrap":
@@ -139,7 +139,7 @@ func (p *play) entry(command string, a args) *Entry {
 	case "join":
 		join := NewJoin(p.member(a), a.keys(), at)
 		join.GetJoin().Ended = a.number("ended", who.Incarnation)
-		Keep(join, a.kept())
+		AddStoredShards(join, a.kept())
 		return join
 	case "down":
 		return NewDown(&judged, a.number("term", p.s.Term()), a.keys(), at)
@@ -170,14 +170,14 @@ func (p *play) entry(command string, a args) *Entry {
 	case "drop":
 		return NewReplicaDrop(&judged, p.process(a), false)
 	case "cover":
-		return NewCovered(&judged, a.kept())
+		return NewMarkReplicated(&judged, a.kept())
 	case "take":
 		promoted := p.s.ByID(id(a.word(1)))
 		return NewFailover(&judged, promoted, a.word(2) == "ended", a.keys(), at)
 	case "rest":
 		return NewGracefulRestart(&judged, a.word(1) == "over", at)
 	case "hand":
-		return NewHandOver(&judged, p.process(a), a.kept(), a.word(2) == "lent")
+		return NewSwitchover(&judged, p.process(a), a.kept(), a.word(2) == "lent")
 	case "nothing":
 		return &Entry{}
 	}
@@ -186,8 +186,8 @@ func (p *play) entry(command string, a args) *Entry {
 
 // process returns the process that the second word names.
 func (p *play) process(a args) IncarnationRef {
-	by := p.s.ByID(id(a.word(1)))
-	return IncarnationRef{by.ID, a.number("by", by.Incarnation)}
+	replica := p.s.ByID(id(a.word(1)))
+	return IncarnationRef{replica.ID, a.number("by", replica.Incarnation)}
 }
 
 func (p *play) run(line string) string {
@@ -196,9 +196,9 @@ func (p *play) run(line string) string {
 	case "before": // a join
 		v := View{At: int64(a.number("at", 0)), Loads: a.loads(p.s)}
 		if a.word(1) == "silent" { // nobody was heard lately
-			v.Sign = func(*Member) (Sign, bool) { return Sign{}, false }
+			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
 		}
-		e := p.s.Before(p.entry("join", a), v)
+		e := p.s.Prerequisite(p.entry("join", a), v)
 		if e == nil {
 			return "nothing"
 		}

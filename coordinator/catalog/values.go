@@ -11,7 +11,7 @@ import (
 )
 
 // set sets all settings of the entry, or none. The proposer has checked their values.
-func (s *State) set(e []*troupev1.CatalogSetting) Result {
+func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	created, next := map[string]bool{}, map[string]int{} // the lengths
 	for _, v := range s.settings {
 		next[v.name] = len(v.value)
@@ -37,7 +37,7 @@ func (s *State) set(e []*troupev1.CatalogSetting) Result {
 	if len(s.settings)+len(created) > MaxSettings || size > MaxSettingBytes {
 		return refuse(TooManySettings)
 	}
-	r := same()
+	r := unchanged()
 	for _, v := range e {
 		value := setting{string(v.GetName()), string(v.GetValue())}
 		i, ok := s.findSetting(value.name)
@@ -65,7 +65,7 @@ func digest(node string, name, value []byte) []byte {
 }
 
 // loadScript adds a script to the library.
-func (s *State) loadScript(e *troupev1.CatalogScriptLoad) Result {
+func (s *State) applyScriptLoad(e *troupev1.CatalogScriptLoad) Result {
 	if len(e.GetBody()) > MaxScript {
 		return refuse(TooLarge)
 	}
@@ -73,7 +73,7 @@ func (s *State) loadScript(e *troupev1.CatalogScriptLoad) Result {
 	sha := hex.EncodeToString(sum[:])
 	i, ok := s.findScript(sha)
 	if ok {
-		return same()
+		return unchanged()
 	}
 	size := len(e.GetBody())
 	for _, v := range s.scripts {
@@ -88,7 +88,7 @@ func (s *State) loadScript(e *troupev1.CatalogScriptLoad) Result {
 }
 
 // flushScripts empties the library. That is a change even if it is empty, as nodes have to drop scripts of their own.
-func (s *State) flushScripts() Result {
+func (s *State) applyScriptFlush() Result {
 	s.scripts = nil
 	s.scriptsEpoch, s.flushEpoch = s.epoch+1, s.epoch+1
 	return changed()

@@ -39,7 +39,7 @@ func NewRaise(members []Member, version uint32) *Entry {
 // raises proposes the next cluster version once the heartbeats of all members declare support for it.
 func raises(s *State, v View) []Action {
 	next := s.clusterVersion + 1
-	if slices.ContainsFunc(s.members, func(m Member) bool { return v.sign(&m).MaxClusterVersion < next }) {
+	if slices.ContainsFunc(s.members, func(m Member) bool { return v.lastHeartbeat(&m).MaxClusterVersion < next }) {
 		return nil
 	}
 	return []Action{Propose{NewRaise(s.members, next), fmt.Sprint("all members support cluster version ", next)}}
@@ -50,12 +50,12 @@ func (s *State) raise(e *troupev1.CatalogRaise) Result {
 		return refuse(StalePlan)
 	}
 	for _, p := range e.GetMembers() {
-		if _, refused := s.is(p); refused != Accepted {
+		if _, refused := s.lookupRef(p); refused != Accepted {
 			return refuse(refused)
 		}
 	}
 	if e.GetClusterVersion() <= s.clusterVersion {
-		return same()
+		return unchanged()
 	}
 	s.clusterVersion = e.GetClusterVersion()
 	return changed()

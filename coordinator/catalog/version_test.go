@@ -7,9 +7,9 @@ func TestRollingUpgrade(t *testing.T) {
 	const current, next = ClusterVersion, ClusterVersion + 1
 	s, apply := founded(t, 1, "a", "b")
 	heartbeats := map[string]uint32{id("a"): current}
-	view := View{Sign: func(m *Member) (Sign, bool) {
+	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 		version, ok := heartbeats[m.ID]
-		return Sign{MaxClusterVersion: version}, ok
+		return HeartbeatInfo{MaxClusterVersion: version}, ok
 	}}
 	// start joins a new process of the named member that supports the versions from oldest to newest.
 	start := func(name string, oldest, newest uint32, want Refusal) {

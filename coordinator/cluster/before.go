@@ -24,16 +24,16 @@ type incarnationRecord struct {
 
 // begin records that this process has the directory. It returns the incarnation of the process that had it
 // before if that has certainly ended, else 0.
-func (h *nodeDir) begin(incarnation uint64) (ended uint64, err error) {
+func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
 	if h.dir == "" {
 		return 0, nil
 	}
 	name := filepath.Join(h.dir, processFile)
-	now, was := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
-	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &was) == nil && was.Boot == now.Boot && now.Boot != "" {
-		ended = was.Incarnation
+	current, previous := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
+	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &previous) == nil && previous.Boot == current.Boot && current.Boot != "" {
+		ended = previous.Incarnation
 	}
-	b, err := json.Marshal(now)
+	b, err := json.Marshal(current)
 	if err == nil {
 		err = os.WriteFile(name+".new", b, 0o600)
 	}
@@ -47,26 +47,26 @@ func (h *nodeDir) begin(incarnation uint64) (ended uint64, err error) {
 }
 
 // before is what a node knows of its member's last process.
-type before struct {
-	ended uint64    // its incarnation, if it has certainly ended
-	since time.Time // when this process had the lock or the port, which only one can have
+type previousRun struct {
+	ended          uint64    // its incarnation, if it has certainly ended
+	exclusiveSince time.Time // when this process had the lock or the port, which only one can have
 	// brought: its shards begin with data that it had saved elsewhere than on a Disk.
-	brought bool
-	reign   catalog.Reign
+	restoredData bool
+	tenure       catalog.LeaderTenure
 }
 
 // lastEnded returns the incarnation of this member's last process if that has certainly ended, or can have no
 // lease any more, as this node has led for so long that no other could have renewed it. Else it returns 0.
-func (c *Cluster) lastEnded() uint64 {
+func (c *Cluster) endedIncarnation() uint64 {
 	st := c.raft().Status()
-	m, ok := c.store.member()
-	b := &c.before
+	m, ok := c.store.selfMember()
+	b := &c.previous
 	switch {
 	case !ok || !st.IsLeader || b.ended == m.Incarnation:
 		return b.ended
-	case alone(&st):
+	case isSoleVoter(&st):
 		return m.Incarnation
-	case !b.reign.OutlastsLeases(st.Term, c.now()):
+	case !b.tenure.OutlastsLeases(st.Term, c.now()):
 		return 0
 	}
 	return m.Incarnation

@@ -19,43 +19,43 @@ import (
 
 // Cluster is this node as a member of its cluster.
 type Cluster struct {
-	o           Options
-	id          identity
-	incarnation uint64
-	nodeDir     *nodeDir
-	had         []catalog.Keys // what the last process had, as far as this node knows
-	before      before
-	store       *store
-	raftRunner  atomic.Pointer[runner.Runner] // nil: there is none yet
-	transport   *transport.Transport
-	membership  *membership.Membership
+	opts         Options
+	id           identity
+	incarnation  uint64
+	nodeDir      *nodeDir
+	previousKeys []catalog.KeyCount // what the last process had, as far as this node knows
+	previous     previousRun
+	store        *store
+	raftRunner   atomic.Pointer[runner.Runner] // nil: there is none yet
+	transport    *transport.Transport
+	membership   *membership.Membership
 
 	ctx                context.Context
 	cancel             context.CancelFunc
 	done               sync.WaitGroup
 	hooks              atomic.Pointer[Hooks]
-	beats              chan beat
-	join               chan struct{}
+	heartbeats         chan pendingHeartbeat
+	rejoinNeeded       chan struct{}
 	rebalanceRequested atomic.Bool // somebody has asked to rebalance at once
 	// leaving: the node must not join again by itself.
 	leaving atomic.Bool
 	// joining is the identity of the cluster that this node is becoming a member of.
 	joining atomic.Pointer[string]
 
-	nodes    addressBook
-	calls    *calls // to other members, after a restart
-	election election
+	nodes        addressBook
+	joinAttempts *joinAttempts // to other members, after a restart
+	election     bootstrapElection
 	// recovering is held while this node joins a cluster that was recovered.
 	recovering sync.Mutex
 
 	reports reports
 
-	leaseMu    sync.Mutex
-	lease      catalog.Lease
-	beaten     uint64       // the newest heartbeat
-	beating    *time.Ticker // to the next one
-	leased     sync.Once
-	firstLease chan struct{}
+	leaseMu          sync.Mutex
+	lease            catalog.Lease
+	lastHeartbeatSeq uint64       // the newest heartbeat
+	heartbeatTicker  *time.Ticker // to the next one
+	firstLeaseOnce   sync.Once
+	firstLease       chan struct{}
 }
 
 // Start makes the node a member. It returns once the node is one, and has a lease. While there is nobody to
@@ -65,18 +65,18 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{
-		o: o, incarnation: uint64(time.Now().UnixNano()),
-		beats: make(chan beat, maxBeats), join: make(chan struct{}, 1), firstLease: make(chan struct{}),
-		reports: newReports(), beating: time.NewTicker(heartbeatEvery),
+		opts: o, incarnation: uint64(time.Now().UnixNano()),
+		heartbeats: make(chan pendingHeartbeat, maxPendingHeartbeats), rejoinNeeded: make(chan struct{}, 1), firstLease: make(chan struct{}),
+		reports: newReports(), heartbeatTicker: time.NewTicker(heartbeatInterval),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	if err := c.start(ctx, end); err != nil {
-		if taken := (*errNameTaken)(nil); errors.As(context.Cause(ctx), &taken) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if err := c.start(ctx, cancel); err != nil {
+		if taken := (*nameTakenError)(nil); errors.As(context.Cause(ctx), &taken) {
 			err = taken
 		}
-		end(nil) // Stop waits for watchName
+		cancel(nil) // Stop waits for watchName
 		c.Stop()
 		return nil, err
 	}
@@ -84,23 +84,23 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 }
 
 // start is Start; end ends ctx.
-func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error {
+func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) error {
 	var err error
-	if c.id, c.nodeDir, err = open(&c.o); err != nil {
+	if c.id, c.nodeDir, err = openNodeDir(&c.opts); err != nil {
 		return err
 	}
 	c.store = newStore(c.id.ID)
-	if c.before.ended, err = c.nodeDir.begin(c.incarnation); err != nil {
+	if c.previous.ended, err = c.nodeDir.recordIncarnation(c.incarnation); err != nil {
 		return err
 	}
-	if c.o.Dir != "" {
-		c.had = c.nodeDir.readKeys()
+	if c.opts.Dir != "" {
+		c.previousKeys = c.nodeDir.readKeys()
 	}
 	if err := c.startTransport(); err != nil {
 		return err
 	}
-	c.before.since = time.Now()
-	if err := c.resume(ctx); err != nil {
+	c.previous.exclusiveSince = time.Now()
+	if err := c.resumeLog(ctx); err != nil {
 		return err
 	}
 	if c.isOrphan() {
@@ -109,29 +109,29 @@ func (c *Cluster) start(ctx context.Context, end context.CancelCauseFunc) error 
 	if err := c.startMembership(); err != nil {
 		return err
 	}
-	c.handle()
-	c.done.Go(func() { c.watchName(ctx, end) })
-	c.done.Go(c.lead) // of several nodes that come back together one has to judge the others' last processes
-	meeting, met := context.WithCancel(c.ctx)
-	defer met()
-	if err := c.become(ctx, meeting); err != nil {
+	c.registerHandlers()
+	c.done.Go(func() { c.watchName(ctx, cancel) })
+	c.done.Go(c.leaderLoop) // of several nodes that come back together one has to judge the others' last processes
+	discoveryCtx, stopDiscovery := context.WithCancel(c.ctx)
+	defer stopDiscovery()
+	if err := c.joinOrBootstrap(ctx, discoveryCtx); err != nil {
 		return err
 	}
 	origin, _ := c.store.origin()
 	if err := c.membership.SetClusterID(origin); err != nil {
 		return fmt.Errorf("tell others of the cluster: %w", err)
 	}
-	c.membership.SetKnownAddrs(c.known)
-	c.done.Go(c.heart)
-	if c.o.Dir != "" {
-		c.done.Go(c.noteKeys)
+	c.membership.SetKnownAddrs(c.memberAddrs)
+	c.done.Go(c.heartbeatLoop)
+	if c.opts.Dir != "" {
+		c.done.Go(c.recordKeyCounts)
 	}
 	return c.awaitLease(ctx)
 }
 
 // resume starts the replica of an existing log, and returns when that has applied what the log knows to be
 // committed. It gives up a log without a cluster: the node ended before it was a member.
-func (c *Cluster) resume(ctx context.Context) error {
+func (c *Cluster) resumeLog(ctx context.Context) error {
 	if len(c.nodeDir.log.Groups()) == 0 {
 		return nil
 	}
@@ -140,36 +140,36 @@ func (c *Cluster) resume(ctx context.Context) error {
 	}
 	r := c.raft()
 	commit := r.Status().Commit
-	for st := r.Status(); st.Applied < commit || alone(&st) && !st.Settled; st = r.Status() {
+	for st := r.Status(); st.Applied < commit || isSoleVoter(&st) && !st.Settled; st = r.Status() {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("read the node's log: %w", ctx.Err())
 		case <-r.Done():
-			return fmt.Errorf("the catalog's log in --dir %s: %w", c.o.Dir, r.Err())
-		case <-time.After(resumeEvery):
+			return fmt.Errorf("the catalog's log in --dir %s: %w", c.opts.Dir, r.Err())
+		case <-time.After(fastPollInterval):
 		}
 	}
 	id, name := c.store.cluster()
-	if id != "" && name != c.o.Cluster {
+	if id != "" && name != c.opts.Cluster {
 		return fmt.Errorf("--dir %s is of a node of cluster %q: give --cluster %[2]s, or another --dir for cluster %q",
-			c.o.Dir, name, c.o.Cluster)
+			c.opts.Dir, name, c.opts.Cluster)
 	}
-	if id != "" && c.o.Isolated && len(c.Topology().Members) > 1 {
-		return fmt.Errorf("--dir %s belongs to a cluster of several nodes: leave out --isolated, or give another --dir", c.o.Dir)
+	if id != "" && c.opts.Isolated && len(c.Topology().Members) > 1 {
+		return fmt.Errorf("--dir %s belongs to a cluster of several nodes: leave out --isolated, or give another --dir", c.opts.Dir)
 	}
 	if id != "" {
 		return nil
 	}
-	return c.giveUpLog()
+	return c.discardLog()
 }
 
 // alone tells whether the replica is the only voter. Then its whole log is committed once it leads.
-func alone(st *replica.Status) bool {
+func isSoleVoter(st *replica.Status) bool {
 	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
 }
 
 // resumeEvery is how often resume checks how far the log is read.
-const resumeEvery = 5 * time.Millisecond
+const fastPollInterval = 5 * time.Millisecond
 
 func (c *Cluster) startRaft(bootstrap bool) error {
 	id := c.id.RaftID
@@ -177,16 +177,16 @@ func (c *Cluster) startRaft(bootstrap bool) error {
 		Log: c.nodeDir.log, Bootstrap: bootstrap,
 		Node: replica.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
-			Warn: func(format string, args ...any) { c.o.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
-			Info: func(format string, args ...any) { c.o.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
+			Warn: func(format string, args ...any) { c.opts.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
+			Info: func(format string, args ...any) { c.opts.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
 		},
 		Send:    func(to uint64, msg []byte) { c.sendRaft(id, to, msg) },
-		Observe: c.store.observe,
+		Observe: c.store.setStatus,
 	})
 	if err != nil {
 		return fmt.Errorf("start the catalog: %w", err)
 	}
-	c.store.begin(r.Status())
+	c.store.initStatus(r.Status())
 	c.raftRunner.Store(r)
 	return nil
 }
@@ -198,8 +198,8 @@ func (c *Cluster) raft() *runner.Runner { return c.raftRunner.Load() }
 func (c *Cluster) currentRaft(r *runner.Runner) *runner.Runner {
 	c.recovering.Lock()
 	defer c.recovering.Unlock()
-	if now := c.raft(); now != nil {
-		return now
+	if current := c.raft(); current != nil {
+		return current
 	}
 	return r
 }
@@ -223,8 +223,8 @@ func (c *Cluster) awaitLease(ctx context.Context) error {
 			if c.currentRaft(r) == r {
 				return fmt.Errorf("the catalog has stopped: %w", r.Err())
 			}
-		case <-time.After(waitEvery):
-			c.say(c.quorumNews())
+		case <-time.After(pollInterval):
+			c.reportProgress(c.quorumProgress())
 		}
 	}
 }
@@ -241,20 +241,20 @@ func (c *Cluster) clusterID() (id string) {
 }
 
 func (c *Cluster) epoch() (epoch uint64) {
-	c.store.with(func(s *catalog.State) { epoch = s.Epoch() })
+	c.store.read(func(s *catalog.State) { epoch = s.Epoch() })
 	return epoch
 }
 
 // me describes this node, for its entry into the catalog.
-func (c *Cluster) me() catalog.Member {
-	can := directory.Capabilities{Commands: c.o.Commands, Witness: c.o.Witness}
-	if c.o.Disk != nil {
-		can.DiskID = c.o.Disk.ID()
+func (c *Cluster) selfMember() catalog.Member {
+	capabilities := directory.Capabilities{Commands: c.opts.Commands, Witness: c.opts.Witness}
+	if c.opts.Disk != nil {
+		capabilities.DiskID = c.opts.Disk.ID()
 	}
 	return catalog.Member{RaftID: c.id.RaftID, Member: directory.Member{
-		ID: c.id.ID, Name: c.o.Name, Zone: c.o.Zone, Host: c.o.Host, Incarnation: c.incarnation, Capabilities: can,
-		ClientPort: c.o.ClientPort, Endpoints: c.o.Endpoints, GossipPort: c.membership.Self().GossipPort,
-		ActorPort: c.transport.Port(), PeerPort: c.o.PeerPort,
+		ID: c.id.ID, Name: c.opts.Name, Zone: c.opts.Zone, Host: c.opts.Host, Incarnation: c.incarnation, Capabilities: capabilities,
+		ClientPort: c.opts.ClientPort, Endpoints: c.opts.Endpoints, GossipPort: c.membership.Self().GossipPort,
+		ActorPort: c.transport.Port(), PeerPort: c.opts.PeerPort,
 	}}
 }
 
@@ -262,7 +262,7 @@ func (c *Cluster) me() catalog.Member {
 func (c *Cluster) Topology() *directory.Topology { return c.store.topology() }
 
 // Name returns the node's name.
-func (c *Cluster) Name() string { return c.o.Name }
+func (c *Cluster) Name() string { return c.opts.Name }
 
 // Ports returns the ports for gossip and control messages.
 func (c *Cluster) Ports() (gossip, actor int) {
@@ -270,7 +270,7 @@ func (c *Cluster) Ports() (gossip, actor int) {
 }
 
 // TurnedAway counts what the ports for gossip and control messages have refused.
-type TurnedAway struct {
+type RejectionStats struct {
 	GossipInput  uint64 // malformed packets and streams of gossip
 	GossipNodes  uint64 // attempts of nodes that do not belong here
 	Control      uint64 // connections, frames and messages of control
@@ -279,9 +279,9 @@ type TurnedAway struct {
 }
 
 // TurnedAway returns what was refused since the start.
-func (c *Cluster) TurnedAway() TurnedAway {
+func (c *Cluster) TurnedAway() RejectionStats {
 	gossip := c.membership.Stats()
-	return TurnedAway{
+	return RejectionStats{
 		GossipInput: gossip.BadInput, GossipNodes: gossip.Refused,
 		Control: c.transport.Refused(), ControlLost: c.transport.Dropped(), ControlPanic: c.transport.Panics(),
 	}
@@ -305,6 +305,6 @@ func (c *Cluster) Stop() {
 		errs = append(errs, c.nodeDir.close())
 	}
 	if err := errors.Join(errs...); err != nil {
-		c.o.Logger.Warn("the node's part in the cluster has not ended well", "error", err)
+		c.opts.Logger.Warn("the node's part in the cluster has not ended well", "error", err)
 	}
 }

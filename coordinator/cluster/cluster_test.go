@@ -40,17 +40,17 @@ func TestLeaderDies(t *testing.T) {
 func TestBeatsTogether(t *testing.T) {
 	t.Parallel()
 	n := newGroup(t).found()
-	l := &leader{c: n.Cluster, term: n.raft().Status().Term, confirmed: make(chan confirmed, 1)}
+	l := &leader{c: n.Cluster, term: n.raft().Status().Term, confirmed: make(chan confirmation, 1)}
 	for seq := range uint64(3) {
-		l.take(beat{id: n.id.ID, seq: seq})
+		l.enqueue(pendingHeartbeat{id: n.id.ID, seq: seq})
 	}
-	if l.reading || l.batchDue == nil {
+	if l.confirming || l.batchDue == nil {
 		t.Fatal("the first heartbeat did not wait for the others")
 	}
 	<-l.batchDue
 	l.confirm()
-	if r := <-l.confirmed; r.err != nil || len(r.beats) != 3 {
-		t.Errorf("%d heartbeats of 3 were confirmed together: %v", len(r.beats), r.err)
+	if r := <-l.confirmed; r.err != nil || len(r.heartbeats) != 3 {
+		t.Errorf("%d heartbeats of 3 were confirmed together: %v", len(r.heartbeats), r.err)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestNoQuorum(t *testing.T) {
 		t.Error("the lease was extended without a leader")
 	}
 	r, complete := last.Report(within(t))
-	if complete || len(r.Heard) > 0 {
+	if complete || len(r.Heartbeats) > 0 {
 		t.Errorf("a report without a leader: %+v", r)
 	}
 }
@@ -169,7 +169,7 @@ func TestReport(t *testing.T) {
 	n.mu.Unlock()
 	g.all("the report", func(n *node) bool {
 		r, complete := n.Report(within(t))
-		return complete && len(r.Heard) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 && r.Keys[5] == Unknown &&
+		return complete && len(r.Heartbeats) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 && r.Keys[5] == Unknown &&
 			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 && r.Moves[0].KeysLeft == 3
 	})
 	if err := to.Move(within(t), 99, to.Topology().Self); err != catalog.UnknownShard {

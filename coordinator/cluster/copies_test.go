@@ -51,12 +51,12 @@ func TestTakeOver(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	g.carry()
-	g.all("shards", func(n *node) bool { return n.Owned() == 4 })
+	g.all("shards", func(n *node) bool { return n.ShardCount() == 4 })
 	g.still()
-	lost, heir, other := g.nodes[2], g.nodes[1], g.nodes[0]
+	lost, candidate, other := g.nodes[2], g.nodes[1], g.nodes[0]
 	g.copyAt(lost, other)
-	g.copyAt(lost, heir)
-	if err := lost.AddReplica(within(t), heir.process(), nil); err != nil {
+	g.copyAt(lost, candidate)
+	if err := lost.AddReplica(within(t), candidate.process(), nil); err != nil {
 		t.Error("once more:", err)
 	}
 	if err := lost.DropReplica(within(t), other.process(), false, false); err != nil {
@@ -69,14 +69,14 @@ func TestTakeOver(t *testing.T) {
 	g.cut(lost, true)
 	taken := func(n *node) bool {
 		d := n.Topology()
-		return owned(d, was.Number) == 0 && owned(d, heir.Topology().Self) == 8
+		return shardCount(d, was.Number) == 0 && shardCount(d, candidate.Topology().Self) == 8
 	}
-	g.wait("the takeover", func() bool { return taken(heir) && taken(other) })
-	d := heir.Topology()
+	g.wait("the takeover", func() bool { return taken(candidate) && taken(other) })
+	d := candidate.Topology()
 	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
-	if err := heir.Cover(within(t), heir.has()); err != nil {
+	if err := candidate.Cover(within(t), candidate.has()); err != nil {
 		t.Error(err)
 	}
 	if lost.isDeposed() {
@@ -84,13 +84,13 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.cut(lost, false)
 	g.wait("the news at the node that was away", lost.isDeposed)
-	if err := lost.DropReplica(within(t), heir.process(), false, false); !errors.Is(err, errIncarnationEnded) {
+	if err := lost.DropReplica(within(t), candidate.process(), false, false); !errors.Is(err, errIncarnationEnded) {
 		t.Error("a process that is over drops a copy:", err)
 	}
 	o := g.again(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.Owned() != 0 {
+	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.ShardCount() != 0 {
 		t.Errorf("%+v was %+v", now, was)
 	}
 	g.oneCluster(3)
@@ -108,13 +108,13 @@ func TestCopyTakesOverFirst(t *testing.T) {
 	o.Disk = disk
 	n := g.start(o)
 	g.carry()
-	g.all("shards", func(n *node) bool { return n.Owned() == 6 })
+	g.all("shards", func(n *node) bool { return n.ShardCount() == 6 })
 	g.still()
 	g.copyAt(n, g.nodes[0])
-	g.wait("the data on the disk", func() bool { return len(disk.Kept()) == 6 })
+	g.wait("the data on the disk", func() bool { return len(disk.StoredShards()) == 6 })
 	n = g.start(g.again(n, true))
 	d := n.Topology()
-	if owned(d, d.Self) != 0 || owned(d, g.nodes[0].Topology().Self) != 12 || !n.log.has("given up its data") {
+	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 || !n.log.has("given up its data") {
 		t.Errorf("%+v\n%s", d.Assignments, n.log.text.String())
 	}
 }
@@ -150,12 +150,12 @@ func TestForgetKeepsCopy(t *testing.T) {
 	g := of(t, 3)
 	g.voters(3)
 	g.carry()
-	g.all("shards", func(n *node) bool { return n.Owned() == 4 })
+	g.all("shards", func(n *node) bool { return n.ShardCount() == 4 })
 	g.still()
-	lost, other, heir := g.nodes[2], g.nodes[0], g.start(g.joiner())
+	lost, other, candidate := g.nodes[2], g.nodes[0], g.start(g.joiner())
 	g.all("the new member", func(n *node) bool { return len(n.Topology().Members) == 4 })
-	g.copyAt(lost, heir)
-	if err := heir.Cluster.BeginGracefulRestart(within(t)); err != nil {
+	g.copyAt(lost, candidate)
+	if err := candidate.Cluster.BeginGracefulRestart(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	number := lost.Topology().Self

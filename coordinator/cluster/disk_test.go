@@ -49,7 +49,7 @@ func (g *group) spread() {
 				commitMove(within(g.t), n, d, i, g.up())
 			}
 		}
-		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.Owned() < 12/len(g.up()) })
+		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.ShardCount() < 12/len(g.up()) })
 	})
 	g.all("the same of all", func(n *node) bool {
 		return slices.Equal(n.Topology().Assignments, g.up()[0].Topology().Assignments)
@@ -124,7 +124,7 @@ func handUnopened(t *testing.T) error {
 	to.stop()
 	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.LocalMember().IncarnationID}
 	gift := []directory.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.HandOver(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
+	if err := from.Cluster.Switchover(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
@@ -181,12 +181,12 @@ func TestStoppedInTurn(t *testing.T) {
 	g.carry()
 	was, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
-		if err := n.Leave(within(t), false); (i == 2) != errors.Is(err, ErrKept) || err != nil && i < 2 {
+		if err := n.Leave(within(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
 			t.Fatalf("%s leaves with %v", n.o.Name, err)
 		}
 		n.Stop()
 	}
-	if kept := old[2].o.Disk.Kept(); len(kept) != 12 {
+	if kept := old[2].o.Disk.StoredShards(); len(kept) != 12 {
 		t.Errorf("the last one has %d shards", len(kept))
 	}
 	g.nodes = nil
@@ -222,7 +222,7 @@ func TestStoppedAtOnce(t *testing.T) {
 	for _, n := range old {
 		wait.Go(func() {
 			time.Sleep(rand.N(300 * time.Millisecond)) // so that moves have begun when the last one ends
-			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, ErrKept) {
+			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
 			n.Stop()
@@ -232,7 +232,7 @@ func TestStoppedAtOnce(t *testing.T) {
 	g.nodes = nil
 	var had []string
 	for _, n := range old {
-		had = append(had, fmt.Sprintf("%s had %v", n.o.Name, n.o.Disk.Kept()))
+		had = append(had, fmt.Sprintf("%s had %v", n.o.Name, n.o.Disk.StoredShards()))
 	}
 	var all []Options
 	for _, n := range old {
@@ -260,8 +260,8 @@ func TestGivenUpAlive(t *testing.T) {
 	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
 	g.cut(off, false)
 	g.wait("words about what to do", func() bool { return off.log.has("stop it, and start it again") })
-	if disk.aside > 0 || len(disk.Kept()) == 0 {
-		t.Errorf("moved aside %d times, %d shards are left", disk.aside, len(disk.Kept()))
+	if disk.aside > 0 || len(disk.StoredShards()) == 0 {
+		t.Errorf("moved aside %d times, %d shards are left", disk.aside, len(disk.StoredShards()))
 	}
 	g.start(g.again(off, false))
 	g.oneCluster(3)
@@ -279,7 +279,7 @@ func TestLogMissing(t *testing.T) {
 		n.stop()
 	}
 	voter := 0
-	if !old[0].store.group().Conf.IsVoter(old[0].id.RaftID) {
+	if !old[0].store.raftStatus().Conf.IsVoter(old[0].id.RaftID) {
 		voter = 1
 	}
 	lost, other := old[1-voter].o, old[voter].o
@@ -418,10 +418,10 @@ func TestNoRoom(t *testing.T) {
 		r, complete := n.Report(within(t))
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
-	if err := n.Leave(within(t), false); !errors.Is(err, ErrKept) {
+	if err := n.Leave(within(t), false); !errors.Is(err, ErrShardsRetained) {
 		t.Errorf("it leaves with %v", err)
 	}
-	if n.Owned() == 0 || g.nodes[0].Owned() > 100/15 {
-		t.Errorf("the others have %d shards, it has %d", g.nodes[0].Owned(), n.Owned())
+	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {
+		t.Errorf("the others have %d shards, it has %d", g.nodes[0].ShardCount(), n.ShardCount())
 	}
 }

@@ -15,49 +15,49 @@ import (
 
 const (
 	// promiseFor is how long a node's promise lasts to let only one other found the cluster.
-	promiseFor = 3 * time.Second
+	voteDuration = 3 * time.Second
 	// electFor is how long after it began to ask a node may found the cluster. The difference to promiseFor is for
 	// wrong clocks, and for processes that were suspended.
 	electionTimeout = time.Second
 )
 
 // errPromised: another node may found the cluster, or has.
-var errPromised = errors.New("another node is to found the cluster")
+var errAlreadyVoted = errors.New("another node is to found the cluster")
 
 // election decides which node founds a cluster when a number of nodes is expected. Nodes may not all see the same
 // others. So a node that wants to found asks all that it sees, and each promises that to one node at a time.
-type election struct {
-	mu    sync.Mutex
-	to    string // identity of the node that may found
-	until time.Time
-	mine  bool // this node founds
+type bootstrapElection struct {
+	mu       sync.Mutex
+	votedFor string // identity of the node that may found
+	until    time.Time
+	won      bool // this node founds
 }
 
 // promise lets a node found the cluster, for promiseFor.
-func (e *election) promise(id string, now time.Time) error {
+func (e *bootstrapElection) vote(id string, now time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.mine || e.to != id && now.Before(e.until) {
-		return errPromised
+	if e.won || e.votedFor != id && now.Before(e.until) {
+		return errAlreadyVoted
 	}
-	e.to, e.until = id, now.Add(promiseFor)
+	e.votedFor, e.until = id, now.Add(voteDuration)
 	return nil
 }
 
 // elected answers a node that wants to found the cluster.
-func (c *Cluster) elected(_ context.Context, from transport.From, _ []byte) ([]byte, error) {
+func (c *Cluster) handleBootstrapVote(_ context.Context, from transport.From, _ []byte) ([]byte, error) {
 	if c.clusterID() != "" {
-		return nil, errPromised
+		return nil, errAlreadyVoted
 	}
-	return nil, c.election.promise(from.ID, time.Now())
+	return nil, c.election.vote(from.ID, time.Now())
 }
 
 // elect tells whether this node founds the cluster: all nodes that it sees agree.
-func (c *Cluster) elect(ctx context.Context) bool {
+func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
 	began := time.Now()
 	ctx, cancel := context.WithDeadline(ctx, began.Add(electionTimeout))
 	defer cancel()
-	if c.election.promise(c.id.ID, began) != nil {
+	if c.election.vote(c.id.ID, began) != nil {
 		return false
 	}
 	for _, m := range c.membership.Members() {
@@ -69,7 +69,7 @@ func (c *Cluster) elect(ctx context.Context) bool {
 			c.election.withdraw()
 			select { // a random time, so that two nodes do not try in step
 			case <-ctx.Done():
-			case <-time.After(rand.N(4 * waitEvery)):
+			case <-time.After(rand.N(4 * pollInterval)):
 			}
 			return false
 		}
@@ -79,12 +79,12 @@ func (c *Cluster) elect(ctx context.Context) bool {
 	if time.Since(began) >= electionTimeout {
 		return false
 	}
-	c.election.mine = true
+	c.election.won = true
 	return true
 }
 
 // withdraw ends the promise to this node itself.
-func (e *election) withdraw() {
+func (e *bootstrapElection) withdraw() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.until = time.Time{}

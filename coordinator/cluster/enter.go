@@ -16,24 +16,24 @@ import (
 )
 
 // askAgain is how long an accepted node waits for the catalog before it asks again.
-const askAgain = 3 * time.Second
+const joinRetryInterval = 3 * time.Second
 
 // goneAfter is after what time without a member of the cluster a node that has none of its data gives it up. That is
 // longer than gossip may take a busy node for gone.
-const goneAfter = 5 * time.Second
+const clusterGoneTimeout = 5 * time.Second
 
 // errGone: no node is left that remembers the cluster which this node was to join.
-var errGone = errors.New("the cluster has gone")
+var errClusterGone = errors.New("the cluster has gone")
 
 // become makes this node a member of a cluster, which it founds if there is none.
-func (c *Cluster) become(ctx, background context.Context) error {
+func (c *Cluster) joinOrBootstrap(ctx, background context.Context) error {
 	for {
-		bootstrap, err := c.meet(ctx, background)
+		bootstrap, err := c.discover(ctx, background)
 		if err != nil {
 			return err
 		}
-		if c.o.Prepare != nil {
-			if c.before.brought, err = c.o.Prepare(ctx, c.initialEpochs(bootstrap)); err != nil {
+		if c.opts.Prepare != nil {
+			if c.previous.restoredData, err = c.opts.Prepare(ctx, c.initialEpochs(bootstrap)); err != nil {
 				return err
 			}
 		}
@@ -42,10 +42,10 @@ func (c *Cluster) become(ctx, background context.Context) error {
 				return err
 			}
 		}
-		if err := c.enter(ctx, bootstrap); !errors.Is(err, errGone) {
+		if err := c.register(ctx, bootstrap); !errors.Is(err, errClusterGone) {
 			return err
 		}
-		if err := c.giveUpLog(); err != nil {
+		if err := c.discardLog(); err != nil {
 			return err
 		}
 		c.joining.Store(nil)
@@ -57,45 +57,45 @@ func (c *Cluster) become(ctx, background context.Context) error {
 }
 
 // giveUpLog ends a replica that knows of no cluster. The next one has another raft id.
-func (c *Cluster) giveUpLog() error {
+func (c *Cluster) discardLog() error {
 	c.raft().Stop()
 	c.raftRunner.Store(nil)
 	c.store.reset()
-	renewed, err := c.nodeDir.renew(c.id)
+	renewed, err := c.nodeDir.resetLog(c.id)
 	c.id.RaftID = renewed.RaftID // others read the rest already
 	return err
 }
 
 // enter makes this node a member in the catalog, and waits until its own replica shows that. It returns errGone if that
 // has become impossible, and this node is free to join another cluster.
-func (c *Cluster) enter(ctx context.Context, bootstrap bool) error {
+func (c *Cluster) register(ctx context.Context, bootstrap bool) error {
 	var accepted time.Time
 	seen := time.Now() // when a member of the cluster was last seen
 	for {
-		if c.successor() != nil {
-			c.o.Logger.Warn("the cluster was recovered while this node was away: it joins that")
-			return errGone
+		if c.recoveredClusterNode() != nil {
+			c.opts.Logger.Warn("the cluster was recovered while this node was away: it joins that")
+			return errClusterGone
 		}
-		if _, withCluster := c.present(); withCluster || bootstrap {
+		if _, hasCluster := c.aliveNodes(); hasCluster || bootstrap {
 			seen = time.Now()
-		} else if id, _ := c.store.cluster(); id == "" && time.Since(seen) > goneAfter && !c.isOrphan() {
-			return errGone
+		} else if id, _ := c.store.cluster(); id == "" && time.Since(seen) > clusterGoneTimeout && !c.isOrphan() {
+			return errClusterGone
 		}
-		if m, ok := c.store.member(); ok && m.Incarnation == c.incarnation {
+		if m, ok := c.store.selfMember(); ok && m.Incarnation == c.incarnation {
 			return nil
 		}
-		news := "the cluster takes this node in: waiting for its catalog"
+		progress := "the cluster takes this node in: waiting for its catalog"
 		if bootstrap {
-			news = "founding cluster " + c.o.Cluster
+			progress = "founding cluster " + c.opts.Cluster
 		}
-		if accepted.IsZero() || time.Since(accepted) > askAgain {
+		if accepted.IsZero() || time.Since(accepted) > joinRetryInterval {
 			var refusal catalog.Refusal
-			switch err := c.tryEnter(ctx, bootstrap, c.o.Settings); {
+			switch err := c.tryRegister(ctx, bootstrap, c.opts.Settings); {
 			case err == nil:
 				accepted = time.Now()
 			case errors.Is(err, catalog.NameTaken):
-				return c.nameTaken()
-			case errors.Is(err, catalog.GivenUp):
+				return c.newNameTakenError()
+			case errors.Is(err, catalog.DataAbandoned):
 				if err := c.moveDataAside(); err != nil {
 					return err
 				}
@@ -104,23 +104,23 @@ func (c *Cluster) enter(ctx context.Context, bootstrap bool) error {
 				return err
 			case errors.Is(err, catalog.TruncationRequired):
 				continue
-			case errors.Is(err, catalog.OthersUnheard):
-				news = "this machine was started anew: waiting to see whether the other nodes have ended too"
-			case errors.Is(err, catalog.HandedFirst):
-				news = "shards were handed over to this node just before it ended: looking for them on its disk"
+			case errors.Is(err, catalog.AwaitingPeers):
+				progress = "this machine was started anew: waiting to see whether the other nodes have ended too"
+			case errors.Is(err, catalog.UnclaimedShards):
+				progress = "shards were handed over to this node just before it ended: looking for them on its disk"
 			case errors.Is(err, catalog.DiskMissing):
 				return c.diskMissingError()
-			case errors.Is(err, catalog.MayServe):
-				news = "the process that this node had before does not answer, and may still serve for a moment: waiting for its end"
+			case errors.Is(err, catalog.PreviousMayServe):
+				progress = "the process that this node had before does not answer, and may still serve for a moment: waiting for its end"
 			case errors.Is(err, catalog.FailoverPending):
-				news = "another node is about to take over what this one had before: waiting for that"
+				progress = "another node is about to take over what this one had before: waiting for that"
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
 				return fmt.Errorf("the cluster does not take this node: %w", refusal)
 			case !bootstrap:
-				news = c.joinProgress(err)
+				progress = c.joinProgress(err)
 			}
 		}
-		c.say(news)
+		c.reportProgress(progress)
 		r := c.raft()
 		select {
 		case <-ctx.Done():
@@ -129,18 +129,18 @@ func (c *Cluster) enter(ctx context.Context, bootstrap bool) error {
 			if c.currentRaft(r) == r {
 				return fmt.Errorf("the catalog has stopped: %w", r.Err())
 			}
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-var errNobody = errors.New("no member answers")
+var errNoMemberReachable = errors.New("no member answers")
 
 // tryEnter asks once. settings are those of the cluster that it founds, or that it expects of the one it joins.
-func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []string) error {
-	var sought []int
+func (c *Cluster) tryRegister(ctx context.Context, bootstrap bool, settings []string) error {
+	var searched []int
 	if !bootstrap {
-		sought = c.claimHanded(ctx)
+		searched = c.claimSwitchoverShards(ctx)
 	}
 	at := time.Now().UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
@@ -149,25 +149,25 @@ func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []strin
 		if c.clusterID() != "" {
 			return nil // it is carried out
 		}
-		all := slices.Concat(settings, c.o.initialSettings())
-		r, err := c.proposeHere(ctx, catalog.NewBootstrap(newID(), c.o.Cluster, c.o.Shards, c.me(), at, all...))
+		all := slices.Concat(settings, c.opts.extraSettings())
+		r, err := c.proposeLocally(ctx, catalog.NewBootstrap(newID(), c.opts.Cluster, c.opts.Shards, c.selfMember(), at, all...))
 		return errors.Join(err, r.Err())
 	}
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(time.Until(c.before.since.Add(catalog.MinRestartTime * time.Millisecond))):
+	case <-time.After(time.Until(c.previous.exclusiveSince.Add(catalog.MinRestartTime * time.Millisecond))):
 	}
-	join := catalog.NewJoin(c.me(), c.had, at, settings...)
-	join.GetJoin().Ended = c.lastEnded()
-	catalog.Keep(join, c.storedShardsAfterSearch(sought))
-	if c.o.Disk != nil {
-		c.o.Disk.RestartInfo().AddTo(join)
+	join := catalog.NewJoin(c.selfMember(), c.previousKeys, at, settings...)
+	join.GetJoin().Ended = c.endedIncarnation()
+	catalog.AddStoredShards(join, c.storedShardsAfterSearch(searched))
+	if c.opts.Disk != nil {
+		c.opts.Disk.RestartInfo().AddTo(join)
 	}
 	if r, err := c.proposeOnce(ctx, join); err == nil {
 		return c.handleJoinResult(r)
 	}
-	last := errNobody
+	last := errNoMemberReachable
 	members := c.membership.Members()
 	newest := 0 // older ones do not know yet that the cluster was recovered, or are not in it
 	for _, m := range members {
@@ -177,8 +177,8 @@ func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []strin
 		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == c.id.ID || m.Recovery.Count < newest {
 			continue
 		}
-		now := m.CurrentClusterID()
-		c.joining.Store(&now)
+		clusterID := m.CurrentClusterID()
+		c.joining.Store(&clusterID)
 		r, err := c.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
 		if err == nil {
 			return c.handleJoinResult(r)
@@ -190,66 +190,66 @@ func (c *Cluster) tryEnter(ctx context.Context, bootstrap bool, settings []strin
 
 // enteringNews says why the node is no member yet.
 func (c *Cluster) joinProgress(err error) string {
-	news := c.quorumNews()
+	progress := c.quorumProgress()
 	if c.isOrphan() {
-		news = fmt.Sprintf("the catalog's log is missing in --dir %s, where data is: waiting for another node of the cluster, which has it. "+
-			"If there is none any more, `troupe cluster recover` goes on with the data of this one", c.o.Dir)
+		progress = fmt.Sprintf("the catalog's log is missing in --dir %s, where data is: waiting for another node of the cluster, which has it. "+
+			"If there is none any more, `troupe cluster recover` goes on with the data of this one", c.opts.Dir)
 	}
-	if news == "" {
-		news = "asking to join the cluster: " + err.Error()
-		if strings.Contains(news, errNoLeader.Error()) {
-			news += ". If they are gone for good, run `troupe cluster recover --host HOST --port PORT` against one that is left"
+	if progress == "" {
+		progress = "asking to join the cluster: " + err.Error()
+		if strings.Contains(progress, errNoLeader.Error()) {
+			progress += ". If they are gone for good, run `troupe cluster recover --host HOST --port PORT` against one that is left"
 		}
 	}
-	if names, _ := c.present(); len(names) < 2 && c.calls != nil && c.calls.err() != nil {
-		news += " (" + words(c.calls.err()).Error() + ")"
+	if names, _ := c.aliveNodes(); len(names) < 2 && c.joinAttempts != nil && c.joinAttempts.err() != nil {
+		progress += " (" + oneLineError(c.joinAttempts.err()).Error() + ")"
 	}
-	return news
+	return progress
 }
 
 // quorumNews says which nodes are missing for the catalog to have a leader, "": it has one, or this node does not
 // know.
-func (c *Cluster) quorumNews() string {
-	st, here := c.store.group(), []string{}
+func (c *Cluster) quorumProgress() string {
+	st, present := c.store.raftStatus(), []string{}
 	if id, _ := c.store.cluster(); st.Leader != 0 || len(st.Conf.Voters) == 0 || id == "" {
 		return ""
 	}
-	var away []string
-	c.store.with(func(s *catalog.State) {
+	var absent []string
+	c.store.read(func(s *catalog.State) {
 		for _, id := range st.Conf.Voters {
 			m := s.ByRaftID(id)
 			switch {
 			case m == nil:
-				away = append(away, "one that has left")
+				absent = append(absent, "one that has left")
 			case c.restartedWithoutState(m):
-				away = append(away, m.Name+", which was started again without its --dir")
+				absent = append(absent, m.Name+", which was started again without its --dir")
 			case m.ID == c.id.ID || c.nodes.alive(m.ID):
-				here = append(here, m.Name)
+				present = append(present, m.Name)
 			default:
-				away = append(away, c.describe(&m.Member))
+				absent = append(absent, c.describe(&m.Member))
 			}
 		}
 	})
 	quorum := len(st.Conf.Voters)/2 + 1
-	if len(here) >= quorum {
-		news := "waiting for the catalog to elect its leader"
-		if missing := c.missing(); missing != "" { // others may know that it needs one of them
-			news += ", perhaps for " + missing
+	if len(present) >= quorum {
+		progress := "waiting for the catalog to elect its leader"
+		if missing := c.unresponsiveMembers(); missing != "" { // others may know that it needs one of them
+			progress += ", perhaps for " + missing
 		}
-		return news
+		return progress
 	}
-	slices.Sort(away)
+	slices.Sort(absent)
 	return fmt.Sprintf("the catalog needs %d of its %d voters, and %s not here: %s. If that is for good, `troupe cluster recover` goes on without",
-		quorum, len(st.Conf.Voters), are(len(away)), strings.Join(away, "; "))
+		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
 }
 
 // forgot tells whether a member runs again without any memory of the cluster.
 func (c *Cluster) restartedWithoutState(m *catalog.Member) bool {
-	now, ok := c.nodes.of(m.ID)
-	return ok && now.Status == membership.Alive && now.Incarnation != m.Incarnation && now.ClusterID == ""
+	node, ok := c.nodes.lookup(m.ID)
+	return ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation && node.ClusterID == ""
 }
 
-func are(n int) string {
+func countWithVerb(n int) string {
 	if n == 1 {
 		return "one is"
 	}

@@ -11,38 +11,38 @@ import (
 )
 
 // follower calls the hooks when the catalog has changed.
-type follower struct {
-	c        *Cluster
-	hooks    *Hooks
-	last     *directory.Topology // the last one that the hooks got
-	settings uint64              // their epoch
-	flushed  *uint64             // that of the last flush of scripts, nil: not looked yet
+type catalogWatcher struct {
+	c             *Cluster
+	hooks         *Hooks
+	last          *directory.Topology // the last one that the hooks got
+	settingsEpoch uint64              // their epoch
+	flushEpoch    *uint64             // that of the last flush of scripts, nil: not looked yet
 	// suspected are the members that the hooks were last told to be silent, and silent the addresses that the transport
 	// must not use.
-	suspected map[directory.MemberNumber]bool
-	silent    map[string]bool
-	deposed   bool // the hooks know
+	suspected  map[directory.MemberNumber]bool
+	markedDown map[string]bool
+	superseded bool // the hooks know
 }
 
 // Run calls the hooks from now on. When it returns, they have got the present state.
 func (c *Cluster) Run(h Hooks) {
-	h.complete()
-	f := &follower{
-		c: c, hooks: &h, settings: ^uint64(0), suspected: map[directory.MemberNumber]bool{}, silent: map[string]bool{},
+	h.setDefaults()
+	f := &catalogWatcher{
+		c: c, hooks: &h, settingsEpoch: ^uint64(0), suspected: map[directory.MemberNumber]bool{}, markedDown: map[string]bool{},
 	}
-	f.look()
+	f.poll()
 	c.hooks.Store(&h)
-	c.extend()
+	c.publishLease()
 	c.done.Go(f.run)
-	c.done.Go(func() { marks.Lead(c.ctx, RecoveryPoints{c}, c.o.Logger) })
-	if c.o.Witness {
-		c.done.Go(func() { c.witnessLoop(h.Deposed) })
+	c.done.Go(func() { marks.RunLeader(c.ctx, RecoveryPoints{c}, c.opts.Logger) })
+	if c.opts.Witness {
+		c.done.Go(func() { c.witnessLoop(h.Superseded) })
 	}
 }
 
 // extend calls Serve with the end of the lease, 0 if there is none. It holds only the lease's mutex, so that
 // the last call has the last state.
-func (c *Cluster) extend() {
+func (c *Cluster) publishLease() {
 	c.leaseMu.Lock()
 	defer c.leaseMu.Unlock()
 	until, ok := c.lease.Until()
@@ -50,19 +50,19 @@ func (c *Cluster) extend() {
 		until = 0
 	}
 	if hooks := c.hooks.Load(); hooks != nil {
-		hooks.Serve(time.Duration(until) * time.Millisecond)
+		hooks.LeaseChanged(time.Duration(until) * time.Millisecond)
 	}
 }
 
 // applied tells the lease that the node's shards follow the catalog up to an epoch.
-func (c *Cluster) applied(epoch uint64) {
+func (c *Cluster) setAppliedEpoch(epoch uint64) {
 	c.leaseMu.Lock()
 	c.lease.Applied(epoch)
 	c.leaseMu.Unlock()
-	c.extend()
+	c.publishLease()
 }
 
-func (f *follower) run() {
+func (f *catalogWatcher) run() {
 	reminder := time.NewTicker(lossReminderInterval)
 	defer reminder.Stop()
 	for {
@@ -74,105 +74,105 @@ func (f *follower) run() {
 		case <-f.c.ctx.Done():
 			return
 		case <-f.c.store.changed:
-			f.look()
+			f.poll()
 		}
 	}
 }
 
 // look calls the hooks for what has changed.
-func (f *follower) look() {
+func (f *catalogWatcher) poll() {
 	d := f.c.store.topology()
 	if d == nil {
 		return
 	}
-	f.configure() // before a lease counts: it must not be used with older users
+	f.syncSettings() // before a lease counts: it must not be used with older users
 	if f.last == nil || d.Epoch > f.last.Epoch {
 		if f.last == nil || d.ClusterID != f.last.ClusterID {
 			origin, r := f.c.store.origin()
 			if r.Count > 0 {
 				f.c.membership.SetRecovery(r)
 			}
-			if err := f.c.nodeDir.settle(&f.c.id, origin, r.Count, d.Shards()); err != nil {
-				f.c.o.Logger.Error("cannot note in --dir which cluster this node is in", "error", err)
+			if err := f.c.nodeDir.recordCluster(&f.c.id, origin, r.Count, d.Shards()); err != nil {
+				f.c.opts.Logger.Error("cannot note in --dir which cluster this node is in", "error", err)
 			}
 		}
-		if f.expelled(d) {
-			f.c.o.Logger.Error(errGivenUp.Error())
+		if f.wasRemoved(d) {
+			f.c.opts.Logger.Error(errRemoved.Error())
 		}
 		f.hooks.Functions(f.c.Functions())
-		f.hooks.Follow(d)
-		f.c.applied(d.Epoch)
-		f.tell(d)
+		f.hooks.TopologyChanged(d)
+		f.c.setAppliedEpoch(d.Epoch)
+		f.logChanges(d)
 		f.last = d
 	}
-	f.judge(d)
-	if !f.deposed && f.c.superseded() {
-		f.deposed = true
-		f.c.o.Logger.Warn("another node has taken over this one's shards while it did not answer: its part in the cluster is over")
-		f.hooks.Deposed()
+	f.updateSuspicion(d)
+	if !f.superseded && f.c.superseded() {
+		f.superseded = true
+		f.c.opts.Logger.Warn("another node has taken over this one's shards while it did not answer: its part in the cluster is over")
+		f.hooks.Superseded()
 	}
-	f.flush()
+	f.syncScriptFlush()
 }
 
 // configure calls the hook if settings have changed.
-func (f *follower) configure() {
+func (f *catalogWatcher) syncSettings() {
 	var pairs []string
 	var epoch uint64
-	f.c.store.with(func(s *catalog.State) {
-		if epoch = s.SettingsEpoch(); epoch != f.settings {
+	f.c.store.read(func(s *catalog.State) {
+		if epoch = s.SettingsEpoch(); epoch != f.settingsEpoch {
 			s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
 		}
 	})
-	if epoch != f.settings {
-		f.settings = epoch
+	if epoch != f.settingsEpoch {
+		f.settingsEpoch = epoch
 		f.hooks.Settings(pairs)
 	}
 }
 
 // Functions returns the libraries of functions that this node's replica of the catalog has.
 func (c *Cluster) Functions() (f *catalog.Functions) {
-	c.store.with(func(s *catalog.State) { f = s.Functions() })
+	c.store.read(func(s *catalog.State) { f = s.Functions() })
 	return f
 }
 
 // flush calls the hook if scripts were flushed since this node became a member.
-func (f *follower) flush() {
+func (f *catalogWatcher) syncScriptFlush() {
 	var epoch uint64
-	f.c.store.with(func(s *catalog.State) { epoch = s.FlushEpoch() })
-	if f.flushed != nil && *f.flushed != epoch {
-		f.hooks.Flushed()
+	f.c.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
+	if f.flushEpoch != nil && *f.flushEpoch != epoch {
+		f.hooks.ScriptsFlushed()
 	}
-	f.flushed = &epoch
+	f.flushEpoch = &epoch
 }
 
 // judge decides which members are suspected to be down. On the data path the word of gossip or the catalog is
 // enough. For control messages only gossip counts, as a member needs them to come back. A member that has left
 // and has no shards is not suspected: it still answers what it was asked, and gets nothing more.
-func (f *follower) judge(d *directory.Topology) {
-	silent, suspected := map[string]bool{}, map[directory.MemberNumber]bool{}
+func (f *catalogWatcher) updateSuspicion(d *directory.Topology) {
+	unresponsive, suspected := map[string]bool{}, map[directory.MemberNumber]bool{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self {
-			gone := f.c.nodes.gone(m.ID)
-			done := f.c.nodes.left(m.ID) && owned(d, m.Number) == 0
-			suspected[m.Number] = gone && !done || m.State == directory.Down
-			silent[f.c.actorAddr(m)] = gone
+			down := f.c.nodes.unresponsive(m.ID)
+			drained := f.c.nodes.left(m.ID) && shardCount(d, m.Number) == 0
+			suspected[m.Number] = down && !drained || m.State == directory.Down
+			unresponsive[f.c.actorAddr(m)] = down
 		}
 	}
 	for i := range d.Members { // another member may have the address by now
-		if m := &d.Members[i]; m.Number == d.Self || !f.c.nodes.gone(m.ID) {
-			silent[f.c.actorAddr(m)] = false
+		if m := &d.Members[i]; m.Number == d.Self || !f.c.nodes.unresponsive(m.ID) {
+			unresponsive[f.c.actorAddr(m)] = false
 		}
 	}
-	for addr := range f.silent {
-		if !silent[addr] {
+	for addr := range f.markedDown {
+		if !unresponsive[addr] {
 			f.c.transport.MarkUp(addr)
-			delete(f.silent, addr)
+			delete(f.markedDown, addr)
 		}
 	}
-	for addr, yes := range silent {
-		if yes && !f.silent[addr] {
+	for addr, yes := range unresponsive {
+		if yes && !f.markedDown[addr] {
 			f.c.transport.MarkDown(addr)
-			f.silent[addr] = true
+			f.markedDown[addr] = true
 		}
 	}
 	for i := range d.Members {
@@ -185,8 +185,8 @@ func (f *follower) judge(d *directory.Topology) {
 }
 
 // tell logs which members are down, and what was lost.
-func (f *follower) tell(d *directory.Topology) {
-	log := f.c.o.Logger
+func (f *catalogWatcher) logChanges(d *directory.Topology) {
+	log := f.c.opts.Logger
 	for i := range d.Members {
 		m := &d.Members[i]
 		was := directory.Up
@@ -196,23 +196,23 @@ func (f *follower) tell(d *directory.Topology) {
 			}
 		}
 		switch down := m.State == directory.Down; {
-		case down && was != directory.Down && owned(d, m.Number) == 0 && f.last != nil && owned(f.last, m.Number) > 0:
-			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", owned(f.last, m.Number))
-		case down && was != directory.Down && owned(d, m.Number) == 0:
+		case down && was != directory.Down && shardCount(d, m.Number) == 0 && f.last != nil && shardCount(f.last, m.Number) > 0:
+			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", shardCount(f.last, m.Number))
+		case down && was != directory.Down && shardCount(d, m.Number) == 0:
 			log.Warn("a node is down: it has no shards", "node", m.Name)
 		case down && was != directory.Down && d.CanFailOver(m.Number):
-			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", owned(d, m.Number))
+			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != directory.Down && m.DiskID != 0:
 			log.Warn("a node is down: its shards are served again when it is back, with the data that it has on its disk",
-				"node", m.Name, "shards", owned(d, m.Number))
+				"node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != directory.Down:
 			log.Warn("a node is down: its shards are not served until it is back, or forgotten",
-				"node", m.Name, "shards", owned(d, m.Number), "action", fmt.Sprintf("`troupe cluster forget %s`", m.Name))
+				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster forget %s`", m.Name))
 		case !down && was == directory.Down:
 			log.Warn("a node is up again", "node", m.Name)
 		}
 	}
-	f.tellMembers(d)
+	f.logMembershipChanges(d)
 	f.logFailovers(d)
 	var known []directory.Loss
 	if f.last != nil {
@@ -222,7 +222,7 @@ func (f *follower) tell(d *directory.Topology) {
 }
 
 // tellTaken logs the takeovers since the last directory.
-func (f *follower) logFailovers(d *directory.Topology) {
+func (f *catalogWatcher) logFailovers(d *directory.Topology) {
 	name := func(n directory.MemberNumber) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
@@ -231,18 +231,18 @@ func (f *follower) logFailovers(d *directory.Topology) {
 	}
 	for _, t := range d.Failovers {
 		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
-			f.c.o.Logger.Warn("a node has taken over the shards of another one, of which it has a copy", "node", name(t.To), "from", name(t.From),
+			f.c.opts.Logger.Warn("a node has taken over the shards of another one, of which it has a copy", "node", name(t.To), "from", name(t.From),
 				"shards", t.Shards, "silent", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }
 
 // tellMembers logs the changes of members since the last directory.
-func (f *follower) tellMembers(d *directory.Topology) {
+func (f *catalogWatcher) logMembershipChanges(d *directory.Topology) {
 	if f.last == nil {
 		return
 	}
-	log := f.c.o.Logger
+	log := f.c.opts.Logger
 	same := func(d *directory.Topology, m *directory.Member) bool {
 		o := d.Member(m.Number)
 		return o != nil && o.ID == m.ID
@@ -263,7 +263,7 @@ func (f *follower) tellMembers(d *directory.Topology) {
 	}
 }
 
-func owned(d *directory.Topology, n directory.MemberNumber) (shards int) {
+func shardCount(d *directory.Topology, n directory.MemberNumber) (shards int) {
 	for _, p := range d.Assignments {
 		if p.Primary == n {
 			shards++

@@ -49,7 +49,7 @@ func newID() string {
 
 // passing returns the identity of a node without a directory. It depends on the names only, so that the node
 // has it again after a restart.
-func passing(cluster, name string) identity {
+func ephemeralIdentity(cluster, name string) identity {
 	sum := sha1.Sum([]byte("troupe node\x00" + cluster + "\x00" + name))
 	return identity{ID: hex.EncodeToString(sum[:]), RaftID: newRaftID()}
 }
@@ -60,16 +60,16 @@ type nodeDir struct {
 	lock *disk.OS // locked, so that no other process can use the directory
 	log  *wal.Log
 	// forgets: the next process is to begin without the log.
-	forgets atomic.Bool
+	dropLogOnClose atomic.Bool
 }
 
 // open returns the node's identity and its log. A log is only continued under the raft id that it was written
 // under, as it has votes and acknowledgements.
-func open(o *Options) (id identity, h *nodeDir, err error) {
+func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	if o.Dir == "" {
 		h = &nodeDir{}
 		h.log, err = wal.Open(disk.NewMemory(), wal.Options{})
-		return passing(o.Cluster, o.Name), h, err
+		return ephemeralIdentity(o.Cluster, o.Name), h, err
 	}
 	h = &nodeDir{dir: o.Dir}
 	h.lock, err = disk.OpenOS(filepath.Join(o.Dir, logDir))
@@ -84,7 +84,7 @@ func open(o *Options) (id identity, h *nodeDir, err error) {
 		return id, nil, fmt.Errorf("the log in %s does not read (%w): move that folder away, and the node joins with a new log",
 			filepath.Join(o.Dir, logDir), err)
 	}
-	if id, err = h.identity(o.Disk != nil && len(o.Disk.Kept()) > 0); err != nil {
+	if id, err = h.loadIdentity(o.Disk != nil && len(o.Disk.StoredShards()) > 0); err != nil {
 		h.close()
 		return id, nil, err
 	}
@@ -92,12 +92,12 @@ func open(o *Options) (id identity, h *nodeDir, err error) {
 }
 
 // identity reads the node's identity, or makes a new one, unless there is data of shards, which has an owner.
-func (h *nodeDir) identity(data bool) (identity, error) {
+func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	id, err := readIdentity(h.dir)
 	if err != nil {
 		return id, fmt.Errorf("%s does not read (%w): move it away, and the node is a new one", filepath.Join(h.dir, identityFile), err)
 	}
-	if id.ID == "" && data {
+	if id.ID == "" && hasData {
 		return id, fmt.Errorf("--dir %s has data, but %s is missing, which says whose it is: put it back there, or give this node another --dir",
 			h.dir, identityFile)
 	}
@@ -107,12 +107,12 @@ func (h *nodeDir) identity(data bool) (identity, error) {
 	if id.RaftID != 0 && len(h.log.Groups()) > 0 {
 		return id, nil
 	}
-	return h.renew(id)
+	return h.resetLog(id)
 }
 
 // renew gives the node a new raft id and an empty log, as promises under the old id are unknown or useless. It
 // removes the log first, so that after a crash the old log is never continued under the new id.
-func (h *nodeDir) renew(id identity) (identity, error) {
+func (h *nodeDir) resetLog(id identity) (identity, error) {
 	for _, group := range h.log.Groups() {
 		if err := h.log.Drop(group); err != nil {
 			return id, fmt.Errorf("begin the node's log anew: %w", err)
@@ -129,7 +129,7 @@ func (h *nodeDir) renew(id identity) (identity, error) {
 }
 
 // settle records the cluster that the node is in.
-func (h *nodeDir) settle(id *identity, cluster string, recoveries, shards int) error {
+func (h *nodeDir) recordCluster(id *identity, cluster string, recoveries, shards int) error {
 	if h.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (h *nodeDir) settle(id *identity, cluster string, recoveries, shards int) e
 func (h *nodeDir) close() (err error) {
 	if h.log != nil {
 		for _, group := range h.log.Groups() {
-			if h.forgets.Load() {
+			if h.dropLogOnClose.Load() {
 				err = errors.Join(err, h.log.Drop(group))
 			}
 		}

@@ -15,27 +15,27 @@ import (
 
 const (
 	// waitEvery is how often a node checks for what it waits for.
-	waitEvery = 100 * time.Millisecond
+	pollInterval = 100 * time.Millisecond
 	// callEvery is the time between two rounds of calls. It doubles each time, up to maxCallEvery.
-	callEvery, maxCallEvery = 200 * time.Millisecond, 3 * time.Second
+	minJoinBackoff, maxJoinBackoff = 200 * time.Millisecond, 3 * time.Second
 )
 
 // meet finds other nodes, and tells whether this one is to found the cluster. A node that was a member before looks for
 // the others in the background, until that ctx ends.
-func (c *Cluster) meet(ctx, background context.Context) (bootstrap bool, err error) {
+func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err error) {
 	if c.clusterID() != "" {
-		c.remeet(background)
-		if err := c.calls.first(ctx); len(c.o.Join) > 0 && refused(err) {
+		c.rediscover(background)
+		if err := c.joinAttempts.awaitFirstRound(ctx); len(c.opts.Join) > 0 && allRefused(err) {
 			if errors.Is(err, auth.ErrMismatch) { // The directory may well be the right one.
-				return false, words(err)
+				return false, oneLineError(err)
 			}
 			return false, fmt.Errorf("--dir %s is of a node of another cluster than that at --join: give this node another --dir, or leave "+
-				"--join out (%w)", c.o.Dir, words(err))
+				"--join out (%w)", c.opts.Dir, oneLineError(err))
 		}
 		return false, nil
 	}
-	if len(c.o.Join) > 0 {
-		return c.meetAt(ctx)
+	if len(c.opts.Join) > 0 {
+		return c.discoverViaSeeds(ctx)
 	}
 	type outcome struct {
 		bootstrap bool
@@ -55,15 +55,15 @@ func (c *Cluster) meet(ctx, background context.Context) (bootstrap bool, err err
 			return o.bootstrap, nil
 		case <-ctx.Done():
 			return false, fmt.Errorf("look for other nodes on this machine: %w", ctx.Err())
-		case <-time.After(waitEvery):
-			c.say(c.discoveryProgress())
+		case <-time.After(pollInterval):
+			c.reportProgress(c.discoveryProgress())
 		}
 	}
 }
 
 func (c *Cluster) discoveryProgress() string {
-	others, _ := c.present()
-	others = slices.DeleteFunc(others, func(name string) bool { return name == c.o.Name })
+	others, _ := c.aliveNodes()
+	others = slices.DeleteFunc(others, func(name string) bool { return name == c.opts.Name })
 	if len(others) == 0 {
 		return "looking for other nodes on this machine"
 	}
@@ -72,101 +72,101 @@ func (c *Cluster) discoveryProgress() string {
 
 // remeet looks for the other members after a restart, until this node is one again: at their addresses in the
 // catalog, and on this machine, where they may have other ports.
-func (c *Cluster) remeet(ctx context.Context) {
-	c.calls = c.call(ctx, slices.Concat(c.known(), c.o.Join))
-	if len(c.o.Join) == 0 {
+func (c *Cluster) rediscover(ctx context.Context) {
+	c.joinAttempts = c.startJoinAttempts(ctx, slices.Concat(c.memberAddrs(), c.opts.Join))
+	if len(c.opts.Join) == 0 {
 		go func() { _, _, _ = c.membership.Discover(ctx) }() // it joins what it finds
 	}
 }
 
 // calls are attempts to join nodes at some addresses.
-type calls struct {
-	called chan struct{} // closed after the first round
-	mu     sync.Mutex
-	last   error // why the last round has reached no node, nil: it has reached one
+type joinAttempts struct {
+	firstRoundDone chan struct{} // closed after the first round
+	mu             sync.Mutex
+	lastErr        error // why the last round has reached no node, nil: it has reached one
 }
 
 // firstCall is how long a node that was a member waits to hear that it was called to another cluster.
-const firstCall = time.Second
+const firstRoundTimeout = time.Second
 
 // first returns the error of the first round, nil if that takes long.
-func (k *calls) first(ctx context.Context) error {
+func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
 	select {
-	case <-k.called:
+	case <-k.firstRoundDone:
 		return k.err()
 	case <-ctx.Done():
-	case <-time.After(firstCall):
+	case <-time.After(firstRoundTimeout):
 	}
 	return nil
 }
 
 // call joins nodes at the addresses. It tries again until this node sees a cluster, or ctx ends. Stop does not
 // wait for it, as it cannot interrupt a call.
-func (c *Cluster) call(ctx context.Context, addrs []string) *calls {
-	k := &calls{called: make(chan struct{})}
+func (c *Cluster) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
+	k := &joinAttempts{firstRoundDone: make(chan struct{})}
 	if len(addrs) == 0 {
-		close(k.called)
+		close(k.firstRoundDone)
 		return k
 	}
 	go func() {
-		pause, once := callEvery, sync.OnceFunc(func() { close(k.called) })
+		backoff, once := minJoinBackoff, sync.OnceFunc(func() { close(k.firstRoundDone) })
 		defer once()
 		for ctx.Err() == nil {
-			if names, withCluster := c.present(); len(names) < 2 || !withCluster {
+			if names, hasCluster := c.aliveNodes(); len(names) < 2 || !hasCluster {
 				err := c.membership.Join(addrs)
 				k.mu.Lock()
-				k.last = err
+				k.lastErr = err
 				k.mu.Unlock()
 			}
 			once()
 			select {
 			case <-ctx.Done():
-			case <-time.After(pause):
+			case <-time.After(backoff):
 			}
-			pause = min(2*pause, maxCallEvery)
+			backoff = min(2*backoff, maxJoinBackoff)
 		}
 	}()
 	return k
 }
 
-func (k *calls) err() error {
+func (k *joinAttempts) err() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.last
+	return k.lastErr
 }
 
 // meetAt joins nodes at the addresses that were given, until one of them knows a
 // cluster, or as many are there as are to found one.
-func (c *Cluster) meetAt(ctx context.Context) (bootstrap bool, err error) {
+func (c *Cluster) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	calls := c.call(ctx, c.o.Join)
+	attempts := c.startJoinAttempts(ctx, c.opts.Join)
 	for {
-		alive, withCluster := c.present()
-		switch why := calls.err(); {
-		case withCluster:
+		alive, hasCluster := c.aliveNodes()
+		switch joinErr := attempts.err(); {
+		case hasCluster:
 			return false, nil
-		case c.o.Expect > 0 && len(alive) >= c.o.Expect && c.bootstrapCandidate() == c.o.Name:
-			if c.elect(ctx) {
+		case c.opts.Expect > 0 && len(alive) >= c.opts.Expect && c.bootstrapCandidate() == c.opts.Name:
+			if c.runBootstrapElection(ctx) {
 				return true, nil
 			}
-		case len(alive) < 2 && refused(why):
-			return false, fmt.Errorf("no node to join takes this one: %w", words(why))
+		case len(alive) < 2 && allRefused(joinErr):
+			return false, fmt.Errorf("no node to join takes this one: %w", oneLineError(joinErr))
 		default:
-			c.say(c.seedProgress(alive, why))
+			c.reportProgress(c.seedProgress(alive, joinErr))
 		}
 		select {
 		case <-ctx.Done():
-			return false, fmt.Errorf("join %s: %w", strings.Join(c.o.Join, ", "), ctx.Err())
-		case <-time.After(waitEvery):
+			return false, fmt.Errorf("join %s: %w", strings.Join(c.opts.Join, ", "), ctx.Err())
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
 // refused tells whether all nodes that were called have refused this one, for reasons that will not pass.
-func refused(err error) bool {
+func allRefused(err error) bool {
 	some := false
-	for _, e := range parts(err) {
+	for _, e := range flattenErrors(err) {
 		var refusal *membership.Refusal
 		switch {
 		case errors.As(e, &refusal), errors.Is(e, auth.ErrMismatch):
@@ -180,7 +180,7 @@ func refused(err error) bool {
 }
 
 // parts returns the errors that were joined.
-func parts(err error) []error {
+func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
 		if err == nil {
@@ -190,15 +190,15 @@ func parts(err error) []error {
 	}
 	var all []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, parts(e)...)
+		all = append(all, flattenErrors(e)...)
 	}
 	return all
 }
 
 // words joins errors into one line, without those of calls to this node itself.
-func words(err error) error {
+func oneLineError(err error) error {
 	var all []string
-	for _, e := range parts(err) {
+	for _, e := range flattenErrors(err) {
 		if !errors.Is(e, membership.ErrSelf) {
 			all = append(all, e.Error())
 		}
@@ -207,17 +207,17 @@ func words(err error) error {
 }
 
 // meetingNews says what is being waited for.
-func (c *Cluster) seedProgress(alive []string, why error) string {
-	switch here := len(alive); {
-	case here < 2 && why != nil:
-		return "nobody to join yet: " + words(why).Error()
-	case here < 2:
-		return "calling " + strings.Join(c.o.Join, ", ")
-	case c.o.Expect == 0:
+func (c *Cluster) seedProgress(alive []string, joinErr error) string {
+	switch count := len(alive); {
+	case count < 2 && joinErr != nil:
+		return "nobody to join yet: " + oneLineError(joinErr).Error()
+	case count < 2:
+		return "calling " + strings.Join(c.opts.Join, ", ")
+	case c.opts.Expect == 0:
 		return fmt.Sprintf("%d nodes are here (%s), and none is in a cluster: start them with --bootstrap-expect %d to found one",
-			here, strings.Join(alive, ", "), here)
-	case here < c.o.Expect:
-		return fmt.Sprintf("%d of %d nodes are here (%s)", here, c.o.Expect, strings.Join(alive, ", "))
+			count, strings.Join(alive, ", "), count)
+	case count < c.opts.Expect:
+		return fmt.Sprintf("%d of %d nodes are here (%s)", count, c.opts.Expect, strings.Join(alive, ", "))
 	}
 	if first := c.bootstrapCandidate(); first != "" {
 		return "waiting for " + first + " to found the cluster"
@@ -236,19 +236,19 @@ func (c *Cluster) bootstrapCandidate() string {
 }
 
 // present returns the sorted names of the nodes that are up, with this one, and whether one of them has a cluster.
-func (c *Cluster) present() (names []string, withCluster bool) {
+func (c *Cluster) aliveNodes() (names []string, hasCluster bool) {
 	for _, m := range c.membership.Members() {
 		if m.Status == membership.Alive {
 			names = append(names, m.Name)
-			withCluster = withCluster || m.ClusterID != ""
+			hasCluster = hasCluster || m.ClusterID != ""
 		}
 	}
 	slices.Sort(names)
-	return names, withCluster
+	return names, hasCluster
 }
 
-func (c *Cluster) say(what string) {
-	if c.o.Progress != nil && what != "" {
-		c.o.Progress(Waiting{c}, what)
+func (c *Cluster) reportProgress(message string) {
+	if c.opts.Progress != nil && message != "" {
+		c.opts.Progress(PendingNode{c}, message)
 	}
 }

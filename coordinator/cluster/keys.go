@@ -15,14 +15,14 @@ import (
 const (
 	keysFile = "keys.json"
 	// noteEvery is how old the record may be. It need not be exact.
-	noteEvery = 3 * time.Second
+	keyCountInterval = 3 * time.Second
 )
 
 // noteKeys records how many keys this node's shards have, until the node stops.
-func (c *Cluster) noteKeys() {
-	ticker := time.NewTicker(noteEvery)
+func (c *Cluster) recordKeyCounts() {
+	ticker := time.NewTicker(keyCountInterval)
 	defer ticker.Stop()
-	var noted []catalog.Keys
+	var recorded []catalog.KeyCount
 	for {
 		select {
 		case <-c.ctx.Done():
@@ -33,20 +33,20 @@ func (c *Cluster) noteKeys() {
 		if hooks == nil {
 			continue
 		}
-		keys := []catalog.Keys{}
+		keys := []catalog.KeyCount{}
 		for _, l := range hooks.Loads() {
-			keys = append(keys, catalog.Keys{Shard: l.Shard, Keys: l.Keys})
+			keys = append(keys, catalog.KeyCount{Shard: l.Shard, Keys: l.Keys})
 		}
-		if noted == nil || !slices.Equal(keys, noted) {
-			noted = keys
+		if recorded == nil || !slices.Equal(keys, recorded) {
+			recorded = keys
 			if err := c.nodeDir.writeKeys(keys); err != nil {
-				c.o.Logger.Warn("cannot note how many keys there are", "error", err)
+				c.opts.Logger.Warn("cannot note how many keys there are", "error", err)
 			}
 		}
 	}
 }
 
-func (h *nodeDir) writeKeys(keys []catalog.Keys) error {
+func (h *nodeDir) writeKeys(keys []catalog.KeyCount) error {
 	b, err := json.Marshal(keys)
 	if err != nil {
 		return err
@@ -59,10 +59,10 @@ func (h *nodeDir) writeKeys(keys []catalog.Keys) error {
 }
 
 // readKeys returns the last process's record, nothing if it cannot be read.
-func (h *nodeDir) readKeys() (keys []catalog.Keys) {
+func (h *nodeDir) readKeys() (keys []catalog.KeyCount) {
 	b, err := os.ReadFile(filepath.Join(h.dir, keysFile))
 	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {
 		return nil
 	}
-	return slices.DeleteFunc(keys, func(k catalog.Keys) bool { return k.Shard < 0 || k.Shard >= catalog.MaxShards })
+	return slices.DeleteFunc(keys, func(k catalog.KeyCount) bool { return k.Shard < 0 || k.Shard >= catalog.MaxShards })
 }

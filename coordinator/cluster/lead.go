@@ -10,17 +10,17 @@ import (
 
 const (
 	// leadEvery is how often a leader looks at the cluster.
-	leadEvery = 100 * time.Millisecond
+	leaderTickInterval = 100 * time.Millisecond
 	// batchDelay is how long a heartbeat waits for others. The leader then confirms with the
 	// voters, once for all of them, that it still leads. The nodes time their next heartbeats
 	// from the answer, so these come together from then on.
 	batchDelay = 50 * time.Millisecond
 	// maxBeats bounds the heartbeats that wait to be confirmed.
-	maxBeats = 4096
+	maxPendingHeartbeats = 4096
 )
 
 // beat is a heartbeat that waits for its answer.
-type beat struct {
+type pendingHeartbeat struct {
 	id, addr    string
 	incarnation uint64
 	seq         uint64
@@ -32,25 +32,25 @@ type leader struct {
 	term       uint64 // 0: it does not lead
 	leases     catalog.LeaseManager
 	controller *catalog.Controller
-	pending    []beat
+	pending    []pendingHeartbeat
 	batchDue   <-chan time.Time // when batchDelay is over, nil: no heartbeat waits
-	reading    bool
-	confirmed  chan confirmed
+	confirming bool
+	confirmed  chan confirmation
 	// nextResignation is the earliest time of the next attempt of resignIfStalled.
 	nextResignation int64
 }
 
 // confirmed is the result of confirm: whether this node has still led, in the term, after the beats came.
-type confirmed struct {
-	beats []beat
-	term  uint64
-	err   error
+type confirmation struct {
+	heartbeats []pendingHeartbeat
+	term       uint64
+	err        error
 }
 
 // lead runs until the node stops.
-func (c *Cluster) lead() {
-	l := &leader{c: c, confirmed: make(chan confirmed, 1)}
-	ticker := time.NewTicker(leadEvery)
+func (c *Cluster) leaderLoop() {
+	l := &leader{c: c, confirmed: make(chan confirmation, 1)}
+	ticker := time.NewTicker(leaderTickInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -58,32 +58,32 @@ func (c *Cluster) lead() {
 			return
 		case <-ticker.C:
 			l.tick()
-		case b := <-c.beats:
-			l.take(b)
+		case b := <-c.heartbeats:
+			l.enqueue(b)
 		case <-l.batchDue:
 			l.batchDue = nil
 			l.confirm()
 		case r := <-l.confirmed:
-			l.reading = false
+			l.confirming = false
 			if r.err == nil && r.term == l.term {
-				l.acknowledge(r.beats)
+				l.acknowledge(r.heartbeats)
 			}
-			l.batch()
+			l.scheduleBatch()
 		}
 	}
 }
 
 // take takes a heartbeat. It drops it if this node does not lead, or maxBeats wait.
-func (l *leader) take(b beat) {
-	if l.term != 0 && len(l.pending) < maxBeats {
+func (l *leader) enqueue(b pendingHeartbeat) {
+	if l.term != 0 && len(l.pending) < maxPendingHeartbeats {
 		l.pending = append(l.pending, b)
-		l.batch()
+		l.scheduleBatch()
 	}
 }
 
 // batch starts the batchDelay after which waiting heartbeats are confirmed together.
-func (l *leader) batch() {
-	if len(l.pending) > 0 && !l.reading && l.batchDue == nil {
+func (l *leader) scheduleBatch() {
+	if len(l.pending) > 0 && !l.confirming && l.batchDue == nil {
 		l.batchDue = time.After(batchDelay)
 	}
 }
@@ -94,11 +94,11 @@ const confirmTimeout = time.Second
 // confirm asks a quorum whether this node still leads, for all beats that wait. It uses a read of the replica,
 // which any replica can do. If this node leads before and after it, in the same term, it has led at that time.
 func (l *leader) confirm() {
-	if l.reading || len(l.pending) == 0 {
+	if l.confirming || len(l.pending) == 0 {
 		return
 	}
-	beats, term := l.pending, l.term
-	l.pending, l.reading = nil, true
+	heartbeats, term := l.pending, l.term
+	l.pending, l.confirming = nil, true
 	l.c.done.Go(func() {
 		ctx, cancel := context.WithTimeout(l.c.ctx, confirmTimeout)
 		defer cancel()
@@ -108,7 +108,7 @@ func (l *leader) confirm() {
 				err = errNoLeader
 			}
 		}
-		l.confirmed <- confirmed{beats, term, err}
+		l.confirmed <- confirmation{heartbeats, term, err}
 	})
 }
 
@@ -125,23 +125,23 @@ func (l *leader) status() (st replica.Status) {
 	return st
 }
 
-func (l *leader) acknowledge(beats []beat) {
+func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	if l.term == 0 {
 		return
 	}
-	responses := make([]catalog.HeartbeatResponse, len(beats))
+	responses := make([]catalog.HeartbeatResponse, len(heartbeats))
 	var epoch uint64
-	l.c.store.with(func(s *catalog.State) {
+	l.c.store.read(func(s *catalog.State) {
 		epoch = s.Epoch()
-		for i, b := range beats {
+		for i, b := range heartbeats {
 			if !l.c.withholdsLease(s, b) {
 				responses[i] = l.leases.Heartbeat(s, b.id, b.incarnation, l.c.now())
 			}
 		}
 	})
-	for i, b := range beats {
-		if responses[i] != catalog.Wait {
-			l.c.answerBeat(b, responses[i], epoch)
+	for i, b := range heartbeats {
+		if responses[i] != catalog.NoResponse {
+			l.c.respondToHeartbeat(b, responses[i], epoch)
 		}
 	}
 }
@@ -158,12 +158,12 @@ func (l *leader) tick() {
 		return
 	}
 	if st.Term != l.term {
-		l.takeOver(st.Term)
+		l.beginTerm(st.Term)
 	}
 	l.resignIfStalled(&st)
 	var entries []*catalog.Entry
 	var actions []catalog.Action
-	l.c.store.with(func(s *catalog.State) {
+	l.c.store.read(func(s *catalog.State) {
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
 		entries = l.leases.Tick(s, &l.c.reports.loads, l.c.now(), time.Now().UnixMilli())
@@ -176,20 +176,20 @@ func (l *leader) tick() {
 		l.propose(e)
 	}
 	for _, a := range actions {
-		l.act(a)
+		l.execute(a)
 	}
 }
 
 // takeOver begins a term.
-func (l *leader) takeOver(term uint64) {
-	l.c.o.Logger.Info("this node leads the catalog", "term", term)
+func (l *leader) beginTerm(term uint64) {
+	l.c.opts.Logger.Info("this node leads the catalog", "term", term)
 	l.term, l.controller, l.pending = term, catalog.NewController(l.c.now()), nil
-	l.c.store.with(func(s *catalog.State) {
+	l.c.store.read(func(s *catalog.State) {
 		l.leases.BecomeLeader(s, term, l.c.now())
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
-		clear(l.c.reports.signs) // of an earlier term
-		clear(l.c.reports.sick)
+		clear(l.c.reports.heartbeats) // of an earlier term
+		clear(l.c.reports.isolated)
 	})
 }
 
@@ -197,34 +197,34 @@ func (l *leader) propose(e *catalog.Entry) {
 	l.c.done.Go(func() {
 		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
-		if r, err := l.c.proposeHere(ctx, e); err != nil {
-			l.c.o.Logger.Debug("a proposal of the leader was lost", "error", err)
+		if r, err := l.c.proposeLocally(ctx, e); err != nil {
+			l.c.opts.Logger.Debug("a proposal of the leader was lost", "error", err)
 		} else if err := r.Err(); err != nil {
-			l.c.o.Logger.Debug("a proposal of the leader was refused", "error", err)
+			l.c.opts.Logger.Debug("a proposal of the leader was refused", "error", err)
 		}
 	})
 }
 
-func (l *leader) act(a catalog.Action) {
-	l.c.o.Logger.Info("the leader decides", "action", a.String())
+func (l *leader) execute(a catalog.Action) {
+	l.c.opts.Logger.Info("the leader decides", "action", a.String())
 	switch a := a.(type) {
 	case catalog.Propose:
 		l.propose(a.Entry)
 	case catalog.ConfChange:
-		l.change(a)
+		l.changeConf(a)
 	case catalog.Transfer:
 		l.c.done.Go(func() {
 			ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 			defer cancel()
 			if err := l.c.raft().TransferLeader(ctx, a.RaftID); err != nil {
-				l.c.o.Logger.Debug("the leadership was not handed over", "error", err)
+				l.c.opts.Logger.Debug("the leadership was not handed over", "error", err)
 			}
 		})
 	}
 }
 
 // change changes the voters and learners of the catalog's group.
-func (l *leader) change(a catalog.ConfChange) {
+func (l *leader) changeConf(a catalog.ConfChange) {
 	st := l.c.raft().Status()
 	kind := replica.Remove
 	switch {
@@ -239,7 +239,7 @@ func (l *leader) change(a catalog.ConfChange) {
 		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
 		if err := l.c.raft().ChangeConf(ctx, replica.Change{Kind: kind, ID: a.RaftID}); err != nil {
-			l.c.o.Logger.Debug("the catalog's group was not changed", "change", a.String(), "error", err)
+			l.c.opts.Logger.Debug("the catalog's group was not changed", "change", a.String(), "error", err)
 		}
 	})
 }
@@ -249,10 +249,10 @@ func (c *Cluster) leaderView(st *replica.Status) catalog.View {
 	return catalog.View{
 		Now: c.now(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &c.reports.loads,
 		Alive: func(id string) bool { return id == c.id.ID || c.nodes.alive(id) },
-		Sign: func(m *catalog.Member) (catalog.Sign, bool) {
-			s, ok := c.reports.signs[m.ID]
+		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
+			s, ok := c.reports.heartbeats[m.ID]
 			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
-			return catalog.Sign{Ago: c.now() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
+			return catalog.HeartbeatInfo{Age: c.now() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
 		},
 	}
 }

@@ -15,36 +15,36 @@ var errUnknownMember = errors.New("there is no such member any more")
 
 // hope is how long a node that leaves waits for a leader of the catalog, or for others that are down to come
 // back and take its shards. An election takes a second, and a slow machine looks like one that is gone.
-const hope = 10 * time.Second
+const leaveTimeout = 10 * time.Second
 
 // hopeOnDisk is hope for a node that keeps its data: nothing is lost if it does not wait.
-const hopeOnDisk = 5 * time.Second
+const leaveTimeoutWithDisk = 5 * time.Second
 
 // ErrKept: the node stays a member, as it could not hand over all of its shards. Their data is on its disk.
-var ErrKept = errors.New("the node's shards are on its disk")
+var ErrShardsRetained = errors.New("the node's shards are on its disk")
 
 // Leave gives this node's shards to the others and ends its membership, until ctx ends. If no member can take them it
 // returns ErrKept or, from a node without a disk, catalog.NobodyLeft; at once if all others are leaving too. But if
 // this node keeps the data of a cluster that ends, without a disk, it waits until they have given it their shards. The
 // others always learn that this node ends.
-func (c *Cluster) Leave(asked context.Context, keeps bool) error {
+func (c *Cluster) Leave(parent context.Context, savesData bool) error {
 	c.leaving.Store(true)
-	ctx, cancel := context.WithCancelCause(asked)
+	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	l := leaver{c, keeps && c.o.Disk == nil}
-	c.done.Go(func() { l.watch(ctx, cancel) })
-	err := l.handOver(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, catalog.NobodyLeft) {
+	l := leaver{c, savesData && c.opts.Disk == nil}
+	c.done.Go(func() { l.cancelIfStuck(ctx, cancel) })
+	err := l.drain(ctx)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, catalog.NoEligibleMember) {
 		err = cause
 	}
 	switch {
 	case err == nil:
-	case c.o.Disk != nil && asked.Err() == nil:
-		err = ErrKept
-	case keeps || !errors.Is(err, catalog.NobodyLeft):
+	case c.opts.Disk != nil && parent.Err() == nil:
+		err = ErrShardsRetained
+	case savesData || !errors.Is(err, catalog.NoEligibleMember):
 		return err
 	}
-	if others, _ := c.present(); len(others) < 2 {
+	if others, _ := c.aliveNodes(); len(others) < 2 {
 		return err // no other node is up
 	}
 	return errors.Join(err, c.membership.Leave())
@@ -53,28 +53,28 @@ func (c *Cluster) Leave(asked context.Context, keeps bool) error {
 // leaver is a node that leaves its cluster.
 type leaver struct {
 	*Cluster
-	keeps bool // it keeps the data if it is the last
+	savesData bool // it keeps the data if it is the last
 }
 
-func (c leaver) handOver(ctx context.Context) error {
-	if err := c.begin(ctx); err != nil {
+func (c leaver) drain(ctx context.Context) error {
+	if err := c.markLeaving(ctx); err != nil {
 		return err
 	}
-	for c.Owned() > 0 || c.raft().Status().Conf.IsVoter(c.id.RaftID) {
-		if c.keeps && c.mustStay() { // then the others can give it their shards
+	for c.ShardCount() > 0 || c.raft().Status().Conf.IsVoter(c.id.RaftID) {
+		if c.savesData && c.mustStay() { // then the others can give it their shards
 			if _, err := c.Propose(ctx, catalog.NewStay(c.id.ID, time.Now().UnixMilli())); err != nil {
 				return err
 			}
-			return c.handOver(ctx)
+			return c.drain(ctx)
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 	if hooks := c.hooks.Load(); hooks != nil {
-		hooks.Farewell()
+		hooks.BeforeLeave()
 	}
 	// A proposal that is repeated may have been carried out.
 	_, err := c.Propose(ctx, catalog.NewLeft(c.id.ID))
@@ -85,16 +85,16 @@ func (c leaver) handOver(ctx context.Context) error {
 }
 
 // begin makes this node one that is leaving, once others can take its shards.
-func (c leaver) begin(ctx context.Context) error {
+func (c leaver) markLeaving(ctx context.Context) error {
 	for {
 		_, err := c.Propose(ctx, catalog.NewLeaving(c.id.ID, time.Now().UnixMilli()))
-		if !errors.Is(err, catalog.NobodyLeft) {
+		if !errors.Is(err, catalog.NoEligibleMember) {
 			return err
 		}
 		select { // until the others are back, or ctx ends
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -103,37 +103,37 @@ func (c leaver) begin(ctx context.Context) error {
 func (c leaver) mustStay() bool {
 	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		return m.AcceptsShards() || m.State == directory.Leaving && m.Number < d.Self && owned(d, m.Number) > 0
+		return m.AcceptsShards() || m.State == directory.Leaving && m.Number < d.Self && shardCount(d, m.Number) > 0
 	})
 }
 
 // watch ends a Leave that cannot succeed.
-func (c leaver) watch(ctx context.Context, cancel context.CancelCauseFunc) {
-	began, hope := time.Now(), hope
-	if c.o.Disk != nil {
-		hope = hopeOnDisk
+func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFunc) {
+	began, timeout := time.Now(), leaveTimeout
+	if c.opts.Disk != nil {
+		timeout = leaveTimeoutWithDisk
 	}
-	led, moved := began, began
+	leasedAt, movedAt := began, began
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.ctx.Done():
 			cancel(errStopped)
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
 		if c.hasLease() {
-			led = time.Now()
+			leasedAt = time.Now()
 		}
-		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 }) || c.Owned() == 0 {
-			moved = time.Now()
+		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 }) || c.ShardCount() == 0 {
+			movedAt = time.Now()
 		}
 		switch {
-		case c.o.Disk != nil && time.Since(moved) > hope: // the others have no room
-			cancel(catalog.NobodyLeft)
-		case c.nobodyStays(time.Since(began) < hope):
-			cancel(catalog.NobodyLeft)
-		case time.Since(led) > hope:
+		case c.opts.Disk != nil && time.Since(movedAt) > timeout: // the others have no room
+			cancel(catalog.NoEligibleMember)
+		case c.noMemberRemains(time.Since(began) < timeout):
+			cancel(catalog.NoEligibleMember)
+		case time.Since(leasedAt) > timeout:
 			cancel(errNoLeader)
 		}
 	}
@@ -142,24 +142,24 @@ func (c leaver) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 // nobodyStays tells whether all other members are leaving or have left. Then they need not wait for each other.
 // With hope, those that are down count as staying, unless this node keeps its data: then only those count that answer.
 // If it keeps the data of all, so do those count that have shards.
-func (c leaver) nobodyStays(hope bool) bool {
+func (c leaver) noMemberRemains(countDown bool) bool {
 	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
 		switch {
 		case m.Number == d.Self || m.Witness || c.nodes.left(m.ID):
 			return false
-		case c.o.Disk != nil:
+		case c.opts.Disk != nil:
 			return m.State == directory.Up && c.nodes.alive(m.ID)
 		}
-		return m.State == directory.Up || m.State == directory.Down && hope ||
-			m.State == directory.Leaving && c.keeps && owned(d, m.Number) > 0
+		return m.State == directory.Up || m.State == directory.Down && countDown ||
+			m.State == directory.Leaving && c.savesData && shardCount(d, m.Number) > 0
 	})
 }
 
 // Stay ends the leaving of this node, if it has not left yet.
-func (c *Cluster) Stay(ctx context.Context) error {
+func (c *Cluster) CancelLeave(ctx context.Context) error {
 	c.leaving.Store(false)
-	if m, ok := c.store.member(); ok && m.Restarting {
+	if m, ok := c.store.selfMember(); ok && m.Restarting {
 		if _, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, true, time.Now().UnixMilli())); err != nil {
 			return err
 		}
@@ -172,10 +172,10 @@ func (c *Cluster) Stay(ctx context.Context) error {
 }
 
 // Owned returns how many shards this node has.
-func (c *Cluster) Owned() (n int) {
-	c.store.with(func(s *catalog.State) {
+func (c *Cluster) ShardCount() (n int) {
+	c.store.read(func(s *catalog.State) {
 		if m := s.ByID(c.id.ID); m != nil {
-			n = s.Owned(m.Number)
+			n = s.ShardCount(m.Number)
 		}
 	})
 	return n
@@ -200,7 +200,7 @@ func (c *Cluster) Remove(ctx context.Context, n directory.MemberNumber) error {
 	}
 	for {
 		var e *catalog.Entry
-		c.store.with(func(s *catalog.State) {
+		c.store.read(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()
 			e, err = s.NewRemove(id, c.reports.loads.Keys(s, n), time.Now().UnixMilli())
@@ -217,13 +217,13 @@ func (c *Cluster) Remove(ctx context.Context, n directory.MemberNumber) error {
 		select { // this node may not know yet what others know
 		case <-ctx.Done():
 			return err
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
 // errLessSafe refuses a move: see catalog.LessSafe.
-var errLessSafe = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
+var errReducesReplication = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
 
 // Move begins to move a shard. It waits a few seconds for the copies of a member that has just come.
 func (c *Cluster) Move(ctx context.Context, shard int, to directory.MemberNumber) error {
@@ -231,13 +231,13 @@ func (c *Cluster) Move(ctx context.Context, shard int, to directory.MemberNumber
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(waitEvery) {
+	for deadline := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(pollInterval) {
 		var e *catalog.Entry
-		c.store.with(func(s *catalog.State) { e, err = newMove(s, shard, id) })
+		c.store.read(func(s *catalog.State) { e, err = newMove(s, shard, id) })
 		if err == nil {
 			_, err = c.Propose(ctx, e)
 		}
-		if !errors.Is(err, errLessSafe) || ctx.Err() != nil || time.Now().After(end) {
+		if !errors.Is(err, errReducesReplication) || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
 		}
 	}
@@ -250,7 +250,7 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 	}
 	a := s.Assignment(shard)
 	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
-		return nil, errLessSafe
+		return nil, errReducesReplication
 	}
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
 }
@@ -285,12 +285,12 @@ func (c *Cluster) FlushScripts(ctx context.Context) (epoch uint64, err error) {
 
 // Script returns the text of a script that the catalog has.
 func (c *Cluster) Script(sha string) (body string, ok bool) {
-	c.store.with(func(s *catalog.State) { body, ok = s.Script(sha) })
+	c.store.read(func(s *catalog.State) { body, ok = s.Script(sha) })
 	return body, ok
 }
 
 func (c *Cluster) memberID(n directory.MemberNumber) (id string, err error) {
-	c.store.with(func(s *catalog.State) {
+	c.store.read(func(s *catalog.State) {
 		if m := s.ByNumber(n); m != nil {
 			id = m.ID
 		}

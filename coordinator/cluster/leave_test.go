@@ -48,7 +48,7 @@ func TestLeave(t *testing.T) {
 	g.voters(3)
 	g.carry()
 	n := g.nodes[0] // it has all shards
-	if n.Owned() == 0 {
+	if n.ShardCount() == 0 {
 		t.Fatal("the founder has no shards")
 	}
 	if err := n.Leave(within(t), false); err != nil {
@@ -64,7 +64,7 @@ func TestLeave(t *testing.T) {
 			}
 		}
 		g.wait("goodbye", func() bool {
-			m, ok := n.nodes.of(g.nodes[0].id.ID)
+			m, ok := n.nodes.lookup(g.nodes[0].id.ID)
 			return ok && m.Status == membership.Left
 		})
 	}
@@ -76,7 +76,7 @@ func TestLeave(t *testing.T) {
 func TestLeaveNobody(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	if err := g.found().Leave(within(t), false); !errors.Is(err, catalog.NobodyLeft) {
+	if err := g.found().Leave(within(t), false); !errors.Is(err, catalog.NoEligibleMember) {
 		t.Errorf("it left its shards to nobody: %v", err)
 	}
 }
@@ -90,7 +90,7 @@ func TestAllLeave(t *testing.T) {
 	var wait sync.WaitGroup
 	for _, n := range g.nodes {
 		wait.Go(func() {
-			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, catalog.NobodyLeft) {
+			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
 			n.Stop()
@@ -122,7 +122,7 @@ func TestDrain(t *testing.T) {
 	}
 	g.all("an empty node", func(n *node) bool {
 		d := n.Topology()
-		return owned(d, 1) == 0 && d.Member(1).State == directory.Leaving && !slices.Contains(d.Voters, 1)
+		return shardCount(d, 1) == 0 && d.Member(1).State == directory.Leaving && !slices.Contains(d.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
 		t.Error("a node that is drained serves its clients no more")
@@ -145,16 +145,16 @@ func TestForget(t *testing.T) {
 	g.wait("down", func() bool { return by.Topology().Member(1).State == directory.Down })
 	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
 		err := by.Remove(within(t), 1)
-		if err != nil && !errors.Is(err, catalog.NobodyLeft) {
+		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 			t.Fatal(err)
 		}
 		return err == nil
 	})
 	g.all("new owners", func(n *node) bool {
 		d := n.Topology()
-		return len(d.Members) == 2 && owned(d, 1) == 0 && d.Assignments[0].LostAt != 0
+		return len(d.Members) == 2 && shardCount(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
-	g.all("a group without it", func(n *node) bool { return !n.store.group().Conf.Contains(was.RaftID) })
+	g.all("a group without it", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
 	if err := by.Remove(within(t), 1); err == nil {
 		t.Error("a member was forgotten twice")
 	}
@@ -179,7 +179,7 @@ func TestForgottenComesBack(t *testing.T) {
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })
 	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
-	g.wait("a group without it", func() bool { return !g.leader().store.group().Conf.Contains(cut.id.RaftID) })
+	g.wait("a group without it", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.id.RaftID) })
 	g.cut(cut, false)
 	g.oneCluster(3)
 	g.all("a lease", (*node).serves)

@@ -23,14 +23,14 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, through uint64) error {
 func (c *Cluster) logLosses(before, current []directory.Loss) {
 	for _, loss := range current {
 		if !slices.Contains(before, loss) {
-			c.o.Logger.Error("data was lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
+			c.opts.Logger.Error("data was lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
 				"shards", loss.Shards, "keys", loss.Keys, "at", time.UnixMilli(loss.At).Format(time.RFC3339),
 				"action", fmt.Sprintf("check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
 		}
 	}
 	for _, loss := range before {
 		if !slices.Contains(current, loss) {
-			c.o.Logger.Warn("loss of data acknowledged", "id", loss.ID)
+			c.opts.Logger.Warn("loss of data acknowledged", "id", loss.ID)
 		}
 	}
 }

@@ -14,38 +14,38 @@ import (
 )
 
 // Marks is a Cluster as a marks.Cluster.
-type RecoveryPoints struct{ Of *Cluster }
+type RecoveryPoints struct{ Cluster *Cluster }
 
 var errNoRecoveryPoints = errors.New("the node takes no part in marks")
 
 // Last implements marks.Catalog.
-func (m RecoveryPoints) Last() (last catalog.RecoveryPoint) {
-	m.Of.store.with(func(s *catalog.State) { last = s.LastRecoveryPoint() })
+func (m RecoveryPoints) LastPoint() (last catalog.RecoveryPoint) {
+	m.Cluster.store.read(func(s *catalog.State) { last = s.LastRecoveryPoint() })
 	return last
 }
 
 // Set implements marks.Catalog.
-func (m RecoveryPoints) Set(ctx context.Context, next catalog.RecoveryPoint) error {
-	_, err := m.Of.Propose(ctx, catalog.NewRecoveryPoint(next))
+func (m RecoveryPoints) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
+	_, err := m.Cluster.Propose(ctx, catalog.NewRecoveryPoint(next))
 	return err
 }
 
 // Led implements marks.Cluster.
-func (m RecoveryPoints) Led() *directory.Topology {
-	if !m.Of.store.group().IsLeader {
+func (m RecoveryPoints) LeaderTopology() *directory.Topology {
+	if !m.Cluster.store.raftStatus().IsLeader {
 		return nil
 	}
-	return m.Of.store.topology()
+	return m.Cluster.store.topology()
 }
 
 // Ask implements marks.Cluster.
-func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Response, err error) {
-	if to.ID == m.Of.store.self {
-		return m.here(ctx, r)
+func (m RecoveryPoints) Send(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Response, err error) {
+	if to.ID == m.Cluster.store.self {
+		return m.handleLocally(ctx, r)
 	}
 	b, err := json.Marshal(r)
 	if err == nil {
-		b, err = m.Of.transport.Request(ctx, m.Of.actorAddr(to), kindRecoveryPoint, b)
+		b, err = m.Cluster.transport.Request(ctx, m.Cluster.actorAddr(to), kindRecoveryPoint, b)
 	}
 	if err == nil {
 		err = json.Unmarshal(b, &a)
@@ -53,8 +53,8 @@ func (m RecoveryPoints) Ask(ctx context.Context, to *directory.Member, r marks.R
 	return a, err
 }
 
-func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Response, error) {
-	if hooks := m.Of.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
+func (m RecoveryPoints) handleLocally(ctx context.Context, r marks.Request) (marks.Response, error) {
+	if hooks := m.Cluster.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
 		return hooks.RecoveryPoint(ctx, r)
 	}
 	return marks.Response{}, errNoRecoveryPoints
@@ -64,9 +64,9 @@ func (m RecoveryPoints) here(ctx context.Context, r marks.Request) (marks.Respon
 func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
 	var r marks.Request
 	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, errMessage
+		return nil, errMalformed
 	}
-	a, err := m.here(ctx, r)
+	a, err := m.handleLocally(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, pay
 // and may have acknowledged more than the last mark has.
 func (c *Cluster) hasSurvivor(s *catalog.State) bool {
 	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
-		now, ok := c.nodes.of(m.ID)
-		return ok && !m.Witness && now.Status == membership.Alive && now.Incarnation == m.Incarnation
+		node, ok := c.nodes.lookup(m.ID)
+		return ok && !m.Witness && node.Status == membership.Alive && node.Incarnation == m.Incarnation
 	})
 }

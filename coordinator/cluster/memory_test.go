@@ -34,7 +34,7 @@ func (m *memory) ID() uint64 {
 	return m.id
 }
 
-func (m *memory) Kept() []directory.StoredShard {
+func (m *memory) StoredShards() []directory.StoredShard {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := maps.Clone(m.kept)
@@ -44,7 +44,7 @@ func (m *memory) Kept() []directory.StoredShard {
 	return slices.Collect(maps.Values(all))
 }
 
-func (m *memory) SetAside() (string, error) {
+func (m *memory) MoveAside() (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.aside++
@@ -53,9 +53,9 @@ func (m *memory) SetAside() (string, error) {
 	return fmt.Sprint("aside-", m.aside), nil
 }
 
-func (m *memory) RestartInfo() catalog.RestartInfo { return catalog.RestartInfo{Stored: m.stored} }
+func (m *memory) RestartInfo() catalog.RestartInfo { return catalog.RestartInfo{ReplicaLogs: m.stored} }
 
-func (m *memory) Handed(by directory.IncarnationID, epochs map[int]uint64) error {
+func (m *memory) ClaimSwitchoverShards(by directory.IncarnationID, epochs map[int]uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for n, epoch := range epochs {

@@ -14,30 +14,30 @@ import (
 const (
 	kindRaft          transport.Kind = 1 + iota // between replicas of the catalog
 	kindHeartbeat                               // to the leader
-	kindBeatAck                                 // from it
+	kindHeartbeatAck                            // from it
 	kindPropose                                 // a request, only as kindJoin: a join entry, to any member
 	kindRebalance                               // a request to the leader: to rebalance at once
-	kindDecide                                  // a request to the leader: an entry to propose
+	kindLeaderPropose                           // a request to the leader: an entry to propose
 	kindReport                                  // a request to the leader: what members have reported with heartbeats
 	kindBootstrapVote                           // a request: to let the sender found the cluster
-	kindWho                                     // a request: which process this is, by its incarnation
-	kindSurvey                                  // a request: how long this replica's log is
+	kindIncarnation                             // a request: which process this is, by its incarnation
+	kindLogPosition                             // a request: how long this replica's log is
 	kindRecover                                 // a request: to recover the cluster
-	kindAsks                                    // a request: whether the sender is a member
+	kindMembership                              // a request: whether the sender is a member
 	kindRecoveryPoint                           // a request of the leader: a marks.Request
 )
 
 // kindBelongs is a request of a node whose cluster was recovered without its knowledge.
-const kindBelongs = transport.Foreign | kindAsks
+const kindCheckMembership = transport.Foreign | kindMembership
 
 // Requests of nodes that are no members yet.
 const (
-	kindJoin  = transport.Joining | kindPropose
-	kindElect = transport.Joining | kindBootstrapVote
-	kindName  = transport.Joining | kindWho
+	kindJoin      = transport.Joining | kindPropose
+	kindElect     = transport.Joining | kindBootstrapVote
+	kindCheckName = transport.Joining | kindIncarnation
 )
 
-var errMessage = errors.New("malformed message")
+var errMalformed = errors.New("malformed message")
 
 // raftMessage is a message between replicas, with the numbers of both.
 func raftMessage(from, to uint64, msg []byte) []byte {
@@ -48,7 +48,7 @@ func raftMessage(from, to uint64, msg []byte) []byte {
 
 func parseRaft(b []byte) (from, to uint64, msg []byte, err error) {
 	if len(b) < 16 {
-		return 0, 0, nil, errMessage
+		return 0, 0, nil, errMalformed
 	}
 	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), b[16:], nil
 }
@@ -70,7 +70,7 @@ func (d *decoder) uint() uint64 {
 }
 
 // number reads a count of something, which fits into an int64.
-func (d *decoder) number() int64 {
+func (d *decoder) count() int64 {
 	v := d.uint()
 	if v > 1<<62 {
 		d.bad = true
@@ -105,9 +105,9 @@ func (d *decoder) text(limit int) string {
 }
 
 // end returns the error, if there was one. The rest of the message is from a later version, and ignored.
-func (d *decoder) end() error {
+func (d *decoder) finish() error {
 	if d.bad {
-		return errMessage
+		return errMalformed
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (h *heartbeat) encode() []byte {
 	if h.stall.TimedOut {
 		timedOut = 1
 	}
-	b := append(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.What), timedOut)
+	b := append(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.Description), timedOut)
 	b = binary.AppendUvarint(b, uint64(len(h.loads)))
 	for _, l := range h.loads {
 		b = binary.AppendUvarint(b, uint64(l.Shard))
@@ -135,7 +135,7 @@ func (h *heartbeat) encode() []byte {
 	}
 	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
 	for _, l := range h.loads {
-		b = binary.AppendUvarint(b, uint64(max(0, l.Work)))
+		b = binary.AppendUvarint(b, uint64(max(0, l.OpsPerSec)))
 	}
 	return b
 }
@@ -143,16 +143,16 @@ func (h *heartbeat) encode() []byte {
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	d := decoder{b: b}
 	h.seq = d.uint()
-	h.stall = Stall{What: d.text(maxStallText), TimedOut: d.below(2) == 1}
+	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.below(2) == 1}
 	for range d.below(catalog.MaxShards + 1) {
-		h.loads = append(h.loads, catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.number(), Load: d.number()})
+		h.loads = append(h.loads, catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.count(), Load: d.count()})
 	}
 	h.moves = d.moves()
 	h.maxClusterVersion = uint32(d.below(1 << 16))
 	for i := range h.loads {
-		h.loads[i].Work = d.number()
+		h.loads[i].OpsPerSec = d.count()
 	}
-	return h, d.end()
+	return h, d.finish()
 }
 
 func appendStallText(b []byte, text string) []byte {
@@ -182,29 +182,29 @@ func (d *decoder) moves() (moves []Move) {
 	for range d.below(catalog.MaxShards + 1) {
 		moves = append(moves, Move{
 			Shard: d.below(catalog.MaxShards), ID: d.uint(), Phase: d.text(maxPhase),
-			Age: d.number(), Keys: d.number(), Bytes: d.number(), KeysLeft: d.number(),
+			Age: d.count(), Keys: d.count(), Bytes: d.count(), KeysLeft: d.count(),
 		})
 	}
 	return moves
 }
 
 // beatAck answers a heartbeat.
-type beatAck struct {
+type heartbeatAck struct {
 	seq      uint64
 	response catalog.HeartbeatResponse
 	epoch    uint64 // of the catalog when it was given
 }
 
-func (a *beatAck) encode() []byte {
+func (a *heartbeatAck) encode() []byte {
 	b := binary.AppendUvarint(nil, a.seq)
 	b = binary.AppendUvarint(b, uint64(a.response))
 	return binary.AppendUvarint(b, a.epoch)
 }
 
-func parseBeatAck(b []byte) (beatAck, error) {
+func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
 	d := decoder{b: b}
-	a := beatAck{d.uint(), catalog.HeartbeatResponse(d.below(int(catalog.Stranger) + 1)), d.uint()}
-	return a, d.end()
+	a := heartbeatAck{d.uint(), catalog.HeartbeatResponse(d.below(int(catalog.UnknownIncarnation) + 1)), d.uint()}
+	return a, d.finish()
 }
 
 func encodeResult(r catalog.Result) []byte {
@@ -220,15 +220,15 @@ func parseResult(b []byte) (catalog.Result, error) {
 		Epoch: d.uint(), Refused: catalog.Refusal(d.below(1 << 8)), Number: d.member(),
 		Move: d.uint(),
 	}
-	return r, d.end()
+	return r, d.finish()
 }
 
 // encode encodes a report. A number that is not known is written as 0, any other plus one.
 func (r *Report) encode() []byte {
-	b := binary.AppendUvarint(nil, uint64(len(r.Heard)))
-	for _, h := range r.Heard {
+	b := binary.AppendUvarint(nil, uint64(len(r.Heartbeats)))
+	for _, h := range r.Heartbeats {
 		b = binary.AppendUvarint(b, uint64(h.Member))
-		b = binary.AppendUvarint(b, uint64(max(0, h.Ago)))
+		b = binary.AppendUvarint(b, uint64(max(0, h.Age)))
 		b = appendStallText(b, h.Stall)
 	}
 	b = binary.AppendUvarint(b, uint64(len(r.Keys)))
@@ -237,7 +237,7 @@ func (r *Report) encode() []byte {
 	}
 	b = binary.AppendUvarint(appendMoves(b, r.Moves), uint64(len(r.Plan)))
 	for _, m := range r.Plan {
-		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Why)} {
+		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Reason)} {
 			b = binary.AppendUvarint(b, v)
 		}
 	}
@@ -247,14 +247,14 @@ func (r *Report) encode() []byte {
 func parseReport(b []byte) (r Report, err error) {
 	d := decoder{b: b}
 	for range d.below(directory.MaxMembers + 1) {
-		r.Heard = append(r.Heard, Heard{d.member(), d.number(), d.text(maxStallText)})
+		r.Heartbeats = append(r.Heartbeats, HeartbeatAge{d.member(), d.count(), d.text(maxStallText)})
 	}
 	for range d.below(catalog.MaxShards + 1) {
-		r.Keys = append(r.Keys, d.number()-1)
+		r.Keys = append(r.Keys, d.count()-1)
 	}
 	r.Moves = d.moves()
 	for range d.below(catalog.MaxShards + 1) {
-		r.Plan = append(r.Plan, placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(), Why: placement.Reason(d.below(1 << 8))})
+		r.Plan = append(r.Plan, placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(), Reason: placement.Reason(d.below(1 << 8))})
 	}
-	return r, d.end()
+	return r, d.finish()
 }

@@ -11,19 +11,19 @@ import (
 
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
-	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, Work: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3, Stall{"shard 1", true}}
+	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, OpsPerSec: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3, Stall{"shard 1", true}}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	a := beatAck{9, catalog.Stranger, 1 << 40}
-	if got, err := parseBeatAck(a.encode()); err != nil || got != a {
+	a := heartbeatAck{9, catalog.UnknownIncarnation, 1 << 40}
+	if got, err := parseHeartbeatAck(a.encode()); err != nil || got != a {
 		t.Errorf("%+v, %v", got, err)
 	}
 	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7}
 	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
 		t.Errorf("%+v, %v", got, err)
 	}
-	p := Report{[]Heard{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Why: placement.Busy}}}
+	p := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Busy}}}
 	if got, err := parseReport(p.encode()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -38,24 +38,24 @@ func TestMessages(t *testing.T) {
 func TestBadMessages(t *testing.T) {
 	parsers := map[string]func([]byte) error{
 		"heartbeat": func(b []byte) error { _, err := parseHeartbeat(b); return err },
-		"answer":    func(b []byte) error { _, err := parseBeatAck(b); return err },
+		"answer":    func(b []byte) error { _, err := parseHeartbeatAck(b); return err },
 		"result":    func(b []byte) error { _, err := parseResult(b); return err },
 		"report":    func(b []byte) error { _, err := parseReport(b); return err },
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
 	h := heartbeat{300, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}}
-	p := Report{[]Heard{{1, 300, ""}}, []int64{1, 300}, move, nil}
-	whole := map[string][]byte{
-		"heartbeat": h.encode(), "answer": (&beatAck{300, catalog.Ack, 7}).encode(), "report": p.encode(),
+	p := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil}
+	complete := map[string][]byte{
+		"heartbeat": h.encode(), "answer": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": p.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),
 	}
 	for name, parse := range parsers {
-		for n := range whole[name] {
-			if parse(whole[name][:n]) == nil {
-				t.Errorf("%s: the first %d bytes of %d were taken", name, n, len(whole[name]))
+		for n := range complete[name] {
+			if parse(complete[name][:n]) == nil {
+				t.Errorf("%s: the first %d bytes of %d were taken", name, n, len(complete[name]))
 			}
 		}
-		if err := parse(append(whole[name], 0)); err != nil {
+		if err := parse(append(complete[name], 0)); err != nil {
 			t.Errorf("%s of a later version: %v", name, err)
 		}
 		rapid.Check(t, func(t *rapid.T) { _ = parse(rapid.SliceOfN(rapid.Byte(), 0, 64).Draw(t, "bytes")) })

@@ -21,25 +21,25 @@ import (
 const nameCheckTimeout = time.Second
 
 // errNameTaken ends the start of a node.
-type errNameTaken struct{ name, addr string }
+type nameTakenError struct{ name, addr string }
 
 // nameTaken returns an errNameTaken if gossip has another node with this name.
-func (c *Cluster) nameTaken() error {
-	e := &errNameTaken{c.o.Name, "another address"}
+func (c *Cluster) newNameTakenError() error {
+	e := &nameTakenError{c.opts.Name, "another address"}
 	if other := c.membership.ConflictingNode(); other != nil {
 		e.addr = net.JoinHostPort(other.Addr, strconv.Itoa(other.ClientPort))
 	}
 	return e
 }
 
-func (e *errNameTaken) Error() string {
+func (e *nameTakenError) Error() string {
 	return fmt.Sprintf("node %s runs already, at %s: give this one another --name, and its own --dir if it has any", e.name, e.addr)
 }
 
 // watchName ends the start of this node if gossip has another one with its name, and that answers. Of two that
 // start at the same time the later one ends.
-func (c *Cluster) watchName(ctx context.Context, end context.CancelCauseFunc) {
-	ticker := time.NewTicker(waitEvery)
+func (c *Cluster) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -51,18 +51,18 @@ func (c *Cluster) watchName(ctx context.Context, end context.CancelCauseFunc) {
 		if other == nil || other.ClusterID == "" && other.Incarnation > c.incarnation {
 			continue
 		}
-		if c.runs(ctx, net.JoinHostPort(other.Addr, strconv.Itoa(other.ActorPort)), other.Incarnation) {
-			end(c.nameTaken())
+		if c.isRunning(ctx, net.JoinHostPort(other.Addr, strconv.Itoa(other.ActorPort)), other.Incarnation) {
+			cancel(c.newNameTakenError())
 			return
 		}
 	}
 }
 
 // runs tells whether the process with this incarnation answers at the address.
-func (c *Cluster) runs(ctx context.Context, addr string, incarnation uint64) bool {
+func (c *Cluster) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
 	defer cancel()
-	b, err := c.transport.Request(ctx, addr, kindName, nil)
+	b, err := c.transport.Request(ctx, addr, kindCheckName, nil)
 	d := decoder{b: b}
 	return err == nil && d.uint() == incarnation
 }
@@ -70,29 +70,29 @@ func (c *Cluster) runs(ctx context.Context, addr string, incarnation uint64) boo
 // vacant tells, at the catalog's leader, whether a node that joins may have the identity or the name that it
 // asks for. It returns catalog.NameTaken if another process has it and answers, or an error that says what the
 // node has to wait for. If the node has the port of the last process, on the same machine, that has ended.
-func (c *Cluster) vacant(ctx context.Context, join *troupev1.CatalogJoin) error {
-	var was directory.Member
-	now := join.GetMember()
-	c.store.with(func(s *catalog.State) {
-		if m := s.ByID(string(now.GetId())); m != nil {
-			was = m.Member
-		} else if m := s.ByName(string(now.GetName())); m != nil {
-			was = m.Member
+func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
+	var existing directory.Member
+	joiner := join.GetMember()
+	c.store.read(func(s *catalog.State) {
+		if m := s.ByID(string(joiner.GetId())); m != nil {
+			existing = m.Member
+		} else if m := s.ByName(string(joiner.GetName())); m != nil {
+			existing = m.Member
 		}
 	})
-	addr := net.JoinHostPort(was.Host, strconv.Itoa(was.ActorPort))
-	restarted := was.Host == string(now.GetHost()) && was.ActorPort == int(now.GetActorPort())
+	addr := net.JoinHostPort(existing.Host, strconv.Itoa(existing.ActorPort))
+	restarted := existing.Host == string(joiner.GetHost()) && existing.ActorPort == int(joiner.GetActorPort())
 	switch {
-	case was.ID == "" || was.Incarnation == now.GetIncarnation():
+	case existing.ID == "" || existing.Incarnation == joiner.GetIncarnation():
 		return nil
-	case was.Incarnation == c.incarnation, !restarted && was.ID != c.id.ID && c.runs(ctx, addr, was.Incarnation):
+	case existing.Incarnation == c.incarnation, !restarted && existing.ID != c.id.ID && c.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
-	case was.ID != string(now.GetId()):
+	case existing.ID != string(joiner.GetId()):
 		return fmt.Errorf("the name %s is that of a node which does not answer, and was at %s: if it is gone for good, "+
 			"end its membership with `troupe cluster forget %[1]s --host HOST --port PORT` against a member; "+
-			"else give this node another --name", was.Name, addr)
-	case restarted && c.o.OnLoopback():
-		join.Ended = was.Incarnation
+			"else give this node another --name", existing.Name, addr)
+	case restarted && c.opts.OnLoopback():
+		join.Ended = existing.Incarnation
 	}
 	return nil
 }

@@ -19,30 +19,30 @@ import (
 
 // startTransport listens for control messages, on the configured port or the next free one.
 func (c *Cluster) startTransport() error {
-	first, tries := c.o.ActorPort, 1
+	first, tries := c.opts.ActorPort, 1
 	if first == 0 {
 		first, tries = firstActorPort, actorPortSpan
 	}
 	id := c.id.ID
 	for port := first; port < first+tries; port++ {
 		// Proto.Actor is slow to report that a port is taken, so this checks it first.
-		l, err := net.Listen("tcp", net.JoinHostPort(c.o.Bind, strconv.Itoa(port)))
+		l, err := net.Listen("tcp", net.JoinHostPort(c.opts.Bind, strconv.Itoa(port)))
 		if err == nil {
 			l.Close()
-			c.transport, err = transport.Start(c.o.System, transport.Config{
-				Bind: c.o.Bind, Port: port, Advertise: c.o.Host, ClusterID: c.clusterID,
+			c.transport, err = transport.Start(c.opts.System, transport.Config{
+				Bind: c.opts.Bind, Port: port, Advertise: c.opts.Host, ClusterID: c.clusterID,
 				Self:  func() (string, uint64) { return id, c.incarnation },
-				Epoch: c.epoch, Secret: c.o.Secret, TLS: c.o.TLS, Logger: c.o.Logger,
+				Epoch: c.epoch, Secret: c.opts.Secret, TLS: c.opts.TLS, Logger: c.opts.Logger,
 			})
 		}
 		switch {
 		case err == nil:
-			c.transport.Handle(kindRaft, c.heardRaft)
-			c.transport.Handle(kindHeartbeat, c.heard)
-			c.transport.Handle(kindBeatAck, c.heardAck)
+			c.transport.Handle(kindRaft, c.handleRaft)
+			c.transport.Handle(kindHeartbeat, c.handleHeartbeat)
+			c.transport.Handle(kindHeartbeatAck, c.handleHeartbeatAck)
 			return nil
 		case !errors.Is(err, syscall.EADDRINUSE):
-			return fmt.Errorf("listen for control messages on %s: %w", net.JoinHostPort(c.o.Bind, strconv.Itoa(port)), err)
+			return fmt.Errorf("listen for control messages on %s: %w", net.JoinHostPort(c.opts.Bind, strconv.Itoa(port)), err)
 		}
 	}
 	if tries == 1 {
@@ -52,16 +52,16 @@ func (c *Cluster) startTransport() error {
 }
 
 // handle answers requests of others.
-func (c *Cluster) handle() {
-	c.transport.HandleRequest(kindJoin, c.joinRequested)
-	c.transport.HandleRequest(kindDecide, c.decided)
-	c.transport.HandleRequest(kindElect, c.elected)
-	c.transport.HandleRequest(kindReport, c.reported)
-	c.transport.HandleRequest(kindSurvey, c.surveyed)
-	c.transport.HandleRequest(kindRecover, c.recovered)
-	c.transport.HandleRequest(kindBelongs, c.belongs)
+func (c *Cluster) registerHandlers() {
+	c.transport.HandleRequest(kindJoin, c.handleJoin)
+	c.transport.HandleRequest(kindLeaderPropose, c.handlePropose)
+	c.transport.HandleRequest(kindElect, c.handleBootstrapVote)
+	c.transport.HandleRequest(kindReport, c.handleReport)
+	c.transport.HandleRequest(kindLogPosition, c.handleLogPosition)
+	c.transport.HandleRequest(kindRecover, c.handleRecover)
+	c.transport.HandleRequest(kindCheckMembership, c.handleCheckMembership)
 	c.transport.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
-	c.transport.HandleRequest(kindName, func(context.Context, transport.From, []byte) ([]byte, error) {
+	c.transport.HandleRequest(kindCheckName, func(context.Context, transport.From, []byte) ([]byte, error) {
 		return binary.AppendUvarint(nil, c.incarnation), nil
 	})
 	c.transport.HandleRequest(kindRebalance, func(context.Context, transport.From, []byte) ([]byte, error) {
@@ -80,20 +80,20 @@ func (c *Cluster) startMembership() error {
 		origin = c.id.Cluster
 	}
 	c.membership, err = membership.Start(membership.Config{
-		Name: c.o.Name, Bind: c.o.Bind, Port: c.o.GossipPort, BasePort: c.o.basePort, Advertise: c.o.Host,
-		Discoverable: c.o.Discoverable, Secret: c.o.Secret,
-		Cluster: c.o.Cluster, ClusterID: origin, ID: c.id.ID, Incarnation: c.incarnation,
-		ClientPort: c.o.ClientPort, ActorPort: c.transport.Port(), PeerPort: c.o.PeerPort, Zone: c.o.Zone, Witness: c.o.Witness, Isolated: c.o.Isolated,
-		Logger: c.o.Logger, OnChange: func(all []membership.Member) {
+		Name: c.opts.Name, Bind: c.opts.Bind, Port: c.opts.GossipPort, BasePort: c.opts.basePort, Advertise: c.opts.Host,
+		Discoverable: c.opts.Discoverable, Secret: c.opts.Secret,
+		Cluster: c.opts.Cluster, ClusterID: origin, ID: c.id.ID, Incarnation: c.incarnation,
+		ClientPort: c.opts.ClientPort, ActorPort: c.transport.Port(), PeerPort: c.opts.PeerPort, Zone: c.opts.Zone, Witness: c.opts.Witness, Isolated: c.opts.Isolated,
+		Logger: c.opts.Logger, OnChange: func(all []membership.Member) {
 			c.nodes.update(all)
-			c.store.stir()
+			c.store.wake()
 		},
 	})
 	switch {
 	case err == nil:
 		return nil
-	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && c.o.GossipPort != 0: // serf keeps only the text of the error
-		return fmt.Errorf("port %d is taken: give another one with --gossip-port", c.o.GossipPort)
+	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && c.opts.GossipPort != 0: // serf keeps only the text of the error
+		return fmt.Errorf("port %d is taken: give another one with --gossip-port", c.opts.GossipPort)
 	}
 	return fmt.Errorf("listen for gossip (--gossip-port): %w", err)
 }
@@ -123,7 +123,7 @@ func (p *addressBook) update(all []membership.Member) {
 }
 
 // of returns what is known of a node.
-func (p *addressBook) of(id string) (m membership.Member, ok bool) {
+func (p *addressBook) lookup(id string) (m membership.Member, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m, ok = p.entries[id]
@@ -132,23 +132,23 @@ func (p *addressBook) of(id string) (m membership.Member, ok bool) {
 
 // alive tells whether a node answers.
 func (p *addressBook) alive(id string) bool {
-	m, ok := p.of(id)
+	m, ok := p.lookup(id)
 	return ok && m.Status == membership.Alive
 }
 
 // gone tells whether a node does not answer any more, or has left. An unknown one is not gone.
-func (p *addressBook) gone(id string) bool {
-	m, ok := p.of(id)
+func (p *addressBook) unresponsive(id string) bool {
+	m, ok := p.lookup(id)
 	return ok && m.Status != membership.Alive
 }
 
 // left tells whether a node has left.
 func (p *addressBook) left(id string) bool {
-	m, ok := p.of(id)
+	m, ok := p.lookup(id)
 	return ok && m.Status == membership.Left
 }
 
-func (p *addressBook) note(raftID uint64, addr string) {
+func (p *addressBook) setRaftAddr(raftID uint64, addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, known := p.addrs[raftID]; p.addrs == nil || !known && len(p.addrs) >= maxAddrs {
@@ -157,7 +157,7 @@ func (p *addressBook) note(raftID uint64, addr string) {
 	p.addrs[raftID] = addr
 }
 
-func (p *addressBook) noted(raftID uint64) string {
+func (p *addressBook) raftAddr(raftID uint64) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.addrs[raftID]
@@ -167,10 +167,10 @@ func (p *addressBook) noted(raftID uint64) string {
 // have that of an earlier process.
 func (c *Cluster) actorAddr(m *directory.Member) string {
 	host, port := m.Host, m.ActorPort
-	if now, ok := c.nodes.of(m.ID); ok && now.Status == membership.Alive && now.Incarnation != m.Incarnation {
-		port = now.ActorPort
+	if node, ok := c.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
+		port = node.ActorPort
 		if net.ParseIP(host) != nil {
-			host = now.Addr
+			host = node.Addr
 		}
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port))
@@ -181,13 +181,13 @@ func (c *Cluster) raftAddr(id uint64) (addr string) {
 	if id == 0 {
 		return ""
 	}
-	c.store.with(func(s *catalog.State) {
+	c.store.read(func(s *catalog.State) {
 		if m := s.ByRaftID(id); m != nil {
 			addr = c.actorAddr(&m.Member)
 		}
 	})
 	if addr == "" {
-		addr = c.nodes.noted(id)
+		addr = c.nodes.raftAddr(id)
 	}
 	return addr
 }
@@ -210,20 +210,20 @@ func (c *Cluster) sendRaft(from, to uint64, msg []byte) {
 	}
 }
 
-func (c *Cluster) heardRaft(from transport.From, payload []byte) {
+func (c *Cluster) handleRaft(from transport.From, payload []byte) {
 	sender, to, msg, err := parseRaft(payload)
 	if err != nil {
-		c.o.Logger.Warn("refused a message of the catalog", "from", from.Address, "error", err)
+		c.opts.Logger.Warn("refused a message of the catalog", "from", from.Address, "error", err)
 		return
 	}
-	c.nodes.note(sender, from.Address)
+	c.nodes.setRaftAddr(sender, from.Address)
 	if r := c.raft(); r != nil && to == r.Status().ID {
 		r.Step(append([]byte(nil), msg...))
 	}
 }
 
 // known returns the members' addresses in the catalog, as gossip may have forgotten some.
-func (c *Cluster) known() (addrs []string) {
+func (c *Cluster) memberAddrs() (addrs []string) {
 	if d := c.store.topology(); d != nil {
 		for i := range d.Members {
 			m := &d.Members[i]

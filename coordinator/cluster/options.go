@@ -46,7 +46,7 @@ type Options struct {
 	System *system.System
 	Logger *slog.Logger
 	// Progress is called with a text that says what the node waits for.
-	Progress func(w Waiting, what string)
+	Progress func(w PendingNode, what string)
 
 	basePort int // where gossip ports begin, 0: where they usually do
 }
@@ -64,17 +64,17 @@ type Disk interface {
 	// ID is the random number of the folder with the data, so that an empty one is told from it; not 0.
 	ID() uint64
 	// Kept returns what is there now, at most one of each shard.
-	Kept() []directory.StoredShard
+	StoredShards() []directory.StoredShard
 	// SetAside moves everything out of the way, as the cluster has given it up, and returns where to. From then on
 	// the disk is another one, which is empty. It is called before the node has shards.
-	SetAside() (where string, err error)
+	MoveAside() (where string, err error)
 	// Restart returns what the disk knows of the end of the last process.
 	RestartInfo() catalog.RestartInfo
 	// Rewind gives up what the log has after a position. It is called before the node has shards.
 	Truncate(position uint64) error
 	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed
 	// them over. It is called before the node has shards.
-	Handed(by directory.IncarnationID, epochs map[int]uint64) error
+	ClaimSwitchoverShards(by directory.IncarnationID, epochs map[int]uint64) error
 }
 
 // Founding is what a cluster has that this node founds.
@@ -89,7 +89,7 @@ type BootstrapOptions struct {
 	// returns catalog.SettingDiffers or SettingMissing.
 	Settings []string
 	// Begins returns further settings of a cluster that this node bootstraps. It is called after Prepare, and may be nil.
-	Begins func() []string
+	InitialSettings func() []string
 	// Prepare is called before this node founds a cluster, while other nodes wait for that, or comes back to one in
 	// which it is alone, with nothing on its Disk. epochs are those of the shards, and it tells whether they begin with
 	// data that it has. It is also called before the node joins others, without epochs. If it fails, so does Start.
@@ -98,22 +98,22 @@ type BootstrapOptions struct {
 }
 
 // initialSettings returns the result of Begins.
-func (f *BootstrapOptions) initialSettings() []string {
-	if f.Begins == nil {
+func (f *BootstrapOptions) extraSettings() []string {
+	if f.InitialSettings == nil {
 		return nil
 	}
-	return f.Begins()
+	return f.InitialSettings()
 }
 
 // Hooks are called when the catalog changes. Each is called from one goroutine at a time. Any of them may be nil.
 type Hooks struct {
 	// Follow gets a newer directory; it may miss some between. The leader and the voters in it may be out of
 	// date: see Cluster.Directory.
-	Follow func(*directory.Topology)
+	TopologyChanged func(*directory.Topology)
 	// Suspect gets whether a member is suspected to be down.
 	Suspect func(n directory.MemberNumber, suspected bool)
 	// Serve gets the time until which the node may serve its shards, by clock.Now.
-	Serve func(until time.Duration)
+	LeaseChanged func(until time.Duration)
 	// Loads returns the sizes of this node's shards, Moves how far its moves of shards to others have come.
 	Loads func() []catalog.ShardLoad
 	Moves func() []Move
@@ -124,27 +124,27 @@ type Hooks struct {
 	// Functions gets the libraries of functions with each newer directory, before a lease counts that was given after it.
 	Functions func(*catalog.Functions)
 	// Flushed is called when all scripts are to be dropped.
-	Flushed func()
+	ScriptsFlushed func()
 	// Deposed is called, once, when another process has taken over what this one had, as it did not answer. This one's
 	// part in the cluster is over, and its member may join with another process.
-	Deposed func()
+	Superseded func()
 	// Farewell is called when a node that leaves has no shards any more, before its membership ends. It should
 	// wait for the end of the node's sagas.
-	Farewell func()
+	BeforeLeave func()
 	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
 	RecoveryPoint func(context.Context, marks.Request) (marks.Response, error)
 }
 
 // complete replaces nil by functions that do nothing.
-func (h *Hooks) complete() {
-	if h.Follow == nil {
-		h.Follow = func(*directory.Topology) {}
+func (h *Hooks) setDefaults() {
+	if h.TopologyChanged == nil {
+		h.TopologyChanged = func(*directory.Topology) {}
 	}
 	if h.Suspect == nil {
 		h.Suspect = func(directory.MemberNumber, bool) {}
 	}
-	if h.Serve == nil {
-		h.Serve = func(time.Duration) {}
+	if h.LeaseChanged == nil {
+		h.LeaseChanged = func(time.Duration) {}
 	}
 	if h.Loads == nil {
 		h.Loads = func() []catalog.ShardLoad { return nil }
@@ -158,14 +158,14 @@ func (h *Hooks) complete() {
 	if h.Functions == nil {
 		h.Functions = func(*catalog.Functions) {}
 	}
-	if h.Flushed == nil {
-		h.Flushed = func() {}
+	if h.ScriptsFlushed == nil {
+		h.ScriptsFlushed = func() {}
 	}
-	if h.Deposed == nil {
-		h.Deposed = func() {}
+	if h.Superseded == nil {
+		h.Superseded = func() {}
 	}
-	if h.Farewell == nil {
-		h.Farewell = func() {}
+	if h.BeforeLeave == nil {
+		h.BeforeLeave = func() {}
 	}
 	if h.Settings == nil {
 		h.Settings = func([]string) {}

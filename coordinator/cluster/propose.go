@@ -15,7 +15,7 @@ import (
 
 const (
 	// proposeAgain is the time to the next attempt if there is no leader.
-	proposeAgain = 100 * time.Millisecond
+	proposeRetryInterval = 100 * time.Millisecond
 	// proposePatience bounds one attempt.
 	proposeTimeout = 2 * time.Second
 )
@@ -41,7 +41,7 @@ func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result
 			return r, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		case <-c.ctx.Done():
 			return r, errStopped
-		case <-time.After(proposeAgain):
+		case <-time.After(proposeRetryInterval):
 		}
 	}
 }
@@ -50,13 +50,13 @@ func (c *Cluster) proposeOnce(ctx context.Context, e *catalog.Entry) (catalog.Re
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if c.raft().Status().IsLeader {
-		return c.proposeHere(ctx, e)
+		return c.proposeLocally(ctx, e)
 	}
 	addr := c.leaderAddr()
 	if addr == "" {
 		return catalog.Result{}, errNoLeader
 	}
-	return c.proposeAt(ctx, addr, kindDecide, e)
+	return c.proposeAt(ctx, addr, kindLeaderPropose, e)
 }
 
 func (c *Cluster) proposeAt(ctx context.Context, addr string, kind transport.Kind, e *catalog.Entry) (catalog.Result, error) {
@@ -68,13 +68,13 @@ func (c *Cluster) proposeAt(ctx context.Context, addr string, kind transport.Kin
 }
 
 // proposeHere proposes at this replica, which leads.
-func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+func (c *Cluster) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if first, refused := c.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if first != nil {
-		if r, err := c.proposeHere(ctx, first); err != nil {
+		if r, err := c.proposeLocally(ctx, first); err != nil {
 			return catalog.Result{}, err
-		} else if r.Refused == catalog.UnfitTarget && e.GetForget() != nil { // the shards would open empty, though there is a copy
+		} else if r.Refused == catalog.IneligibleTarget && e.GetForget() != nil { // the shards would open empty, though there is a copy
 			return catalog.Result{Refused: catalog.FailoverPending}, nil
 		}
 	}
@@ -89,7 +89,7 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 	}
 	e.Request = rand.Uint64()
 	wait := c.store.await(e.Request)
-	defer c.store.giveUp(e.Request)
+	defer c.store.cancelWait(e.Request)
 	if err := c.raft().Propose(ctx, e.Encode()); err != nil {
 		return catalog.Result{}, err
 	}
@@ -103,7 +103,7 @@ func (c *Cluster) proposeHere(ctx context.Context, e *catalog.Entry) (catalog.Re
 
 // preview is catalog.State.Preview for this node's replica.
 func (c *Cluster) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
-	c.store.with(func(s *catalog.State) { r, unchanged = s.Preview(e) })
+	c.store.read(func(s *catalog.State) { r, unchanged = s.Preview(e) })
 	return r, unchanged
 }
 
@@ -128,7 +128,7 @@ func isOwnJoin(from transport.From, e *catalog.Entry) bool {
 
 // joinRequested answers a node that wants to join and may not know the leader. The entry is checked here, because the
 // leader takes a forwarded entry for this member's own.
-func (c *Cluster) joinRequested(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
+func (c *Cluster) handleJoin(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	e, err := troupev1.DecodeCatalogEntry(payload)
 	if err != nil {
 		return nil, err
@@ -137,13 +137,13 @@ func (c *Cluster) joinRequested(ctx context.Context, from transport.From, payloa
 		return nil, errNotOwnJoin
 	}
 	if addr := c.leaderAddr(); addr != "" && addr != from.Address {
-		return c.transport.Request(ctx, addr, kindDecide, payload)
+		return c.transport.Request(ctx, addr, kindLeaderPropose, payload)
 	}
-	return c.decided(ctx, from, payload)
+	return c.handlePropose(ctx, from, payload)
 }
 
 // decided answers a proposal that is for the leader.
-func (c *Cluster) decided(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
+func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	if r := c.raft(); r == nil || !r.Status().IsLeader {
 		return nil, errNoLeader
 	}
@@ -154,10 +154,10 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
 		*troupev1.CatalogEntry_TakeOver, *troupev1.CatalogEntry_Raise, *troupev1.CatalogEntry_Rewind:
-		return nil, errMessage // only the leader itself may propose it
+		return nil, errMalformed // only the leader itself may propose it
 	}
 	isMember := false
-	c.store.with(func(s *catalog.State) { isMember = s.ByID(from.ID) != nil })
+	c.store.read(func(s *catalog.State) { isMember = s.ByID(from.ID) != nil })
 	switch {
 	case isMember || isOwnJoin(from, e):
 	case e.GetJoin() != nil: // A removed node has forwarded it. An error, unlike a refusal, lets the joiner try another.
@@ -166,7 +166,7 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 		return encodeResult(catalog.Result{Refused: catalog.UnknownMember}), nil
 	}
 	if join := e.GetJoin(); join != nil {
-		if err := c.vacant(ctx, join); errors.Is(err, catalog.NameTaken) {
+		if err := c.checkNameAvailable(ctx, join); errors.Is(err, catalog.NameTaken) {
 			return encodeResult(catalog.Result{Refused: catalog.NameTaken}), nil
 		} else if err != nil {
 			return nil, err
@@ -175,7 +175,7 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 		join.At = time.Now().UnixMilli()
 		c.addKeyCounts(join)
 	}
-	r, err := c.proposeHere(ctx, e)
+	r, err := c.proposeLocally(ctx, e)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (c *Cluster) decided(ctx context.Context, from transport.From, payload []by
 
 // addKeys adds to the entry how many keys the shards of a node that comes back had.
 func (c *Cluster) addKeyCounts(join *troupev1.CatalogJoin) {
-	c.store.with(func(s *catalog.State) {
+	c.store.read(func(s *catalog.State) {
 		m := s.ByID(string(join.GetMember().GetId()))
 		if m == nil {
 			return

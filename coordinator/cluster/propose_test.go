@@ -31,14 +31,14 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer outsider.Stop()
-	other := g.nodes[1].me()
+	other := g.nodes[1].selfMember()
 	other.ID, other.Name, other.RaftID = strings.Repeat("f", 40), "somebody-else", other.RaftID+1
 	for name, entry := range map[string]*catalog.Entry{
 		"settings":            catalog.NewSettings("requirepass", "stolen"),
 		"another node's join": catalog.NewJoin(other, nil, 1),
 	} {
 		for _, n := range g.nodes {
-			for _, kind := range []transport.Kind{kindJoin, kindPropose, kindDecide} {
+			for _, kind := range []transport.Kind{kindJoin, kindPropose, kindLeaderPropose} {
 				addr := fmt.Sprint("127.0.0.1:", n.o.ActorPort)
 				reply, err := outsider.Request(within(t), addr, kind, entry.Encode())
 				if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
@@ -51,7 +51,7 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 		}
 	}
 	leader := g.nodes[0]
-	if settings := (Waiting{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Topology().Members) != 2 {
+	if settings := (PendingNode{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Topology().Members) != 2 {
 		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Topology().Members)
 	}
 }

@@ -23,9 +23,9 @@ import (
 var (
 	errHasQuorum = errors.New("most of the nodes that vote are up, so there is nothing to recover: " +
 		"a node that is down for good is removed with `troupe cluster forget NODE`")
-	errElecting  = errors.New("enough nodes are here again: the catalog is electing its leader")
-	errUnderWay  = errors.New("the cluster is being recovered already")
-	errNoCatalog = errors.New("this node does not know the cluster's catalog: ask one that does")
+	errElecting           = errors.New("enough nodes are here again: the catalog is electing its leader")
+	errRecoveryInProgress = errors.New("the cluster is being recovered already")
+	errNoCatalog          = errors.New("this node does not know the cluster's catalog: ask one that does")
 )
 
 // surveyFor bounds how long another survivor may take to tell the length of its log.
@@ -40,16 +40,16 @@ type Missing struct {
 
 // Missing returns what Recover would give up.
 func (c *Cluster) Missing() (m Missing) {
-	c.store.with(func(s *catalog.State) {
+	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
 		defer c.reports.Unlock()
 		known := false
-		if m.Shards, m.Keys, known = s.Missing(c.here, &c.reports.loads); !known {
+		if m.Shards, m.Keys, known = s.Missing(c.isPresent, &c.reports.loads); !known {
 			m.Keys = Unknown
 		}
-		for _, one := range s.Members() {
-			if !c.here(&one) {
-				m.Nodes = append(m.Nodes, one.Name)
+		for _, member := range s.Members() {
+			if !c.isPresent(&member) {
+				m.Nodes = append(m.Nodes, member.Name)
 			}
 		}
 	})
@@ -58,21 +58,21 @@ func (c *Cluster) Missing() (m Missing) {
 
 // here tells whether a member that the catalog knows is up with its data. Another process than the catalog knows has
 // that only if it was on a disk.
-func (c *Cluster) here(m *catalog.Member) bool {
-	now, ok := c.nodes.of(m.ID)
-	return m.ID == c.id.ID || ok && now.Status == membership.Alive && (now.Incarnation == m.Incarnation || m.DiskID != 0)
+func (c *Cluster) isPresent(m *catalog.Member) bool {
+	node, ok := c.nodes.lookup(m.ID)
+	return m.ID == c.id.ID || ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
 }
 
 // Recover makes the cluster go on without the nodes that are not up. Their data is given up.
 func (c *Cluster) Recover(ctx context.Context) error {
 	if !c.recovering.TryLock() {
-		return errUnderWay
+		return errRecoveryInProgress
 	}
 	defer c.recovering.Unlock()
 	if c.isOrphan() {
 		return c.rebuildCatalog()
 	}
-	if err := c.lostQuorum(); err != nil {
+	if err := c.checkQuorumLost(); err != nil {
 		return err
 	}
 	longest, err := c.longestLog(ctx)
@@ -83,11 +83,11 @@ func (c *Cluster) Recover(ctx context.Context) error {
 		_, err := c.transport.Request(ctx, longest, kindRecover, nil)
 		return err
 	}
-	return c.refound()
+	return c.forceNewCluster()
 }
 
 // lostQuorum returns why there is nothing to recover, nil if there is.
-func (c *Cluster) lostQuorum() error {
+func (c *Cluster) checkQuorumLost() error {
 	if c.raft() == nil || c.Topology() == nil {
 		return errNoCatalog
 	}
@@ -95,15 +95,15 @@ func (c *Cluster) lostQuorum() error {
 		return errHasQuorum
 	}
 	st := c.raft().Status()
-	here := 0
-	c.store.with(func(s *catalog.State) {
+	present := 0
+	c.store.read(func(s *catalog.State) {
 		for _, id := range st.Conf.Voters {
-			if m := s.ByRaftID(id); m != nil && c.here(m) {
-				here++
+			if m := s.ByRaftID(id); m != nil && c.isPresent(m) {
+				present++
 			}
 		}
 	})
-	if here > len(st.Conf.Voters)/2 {
+	if present > len(st.Conf.Voters)/2 {
 		return errElecting
 	}
 	return nil
@@ -115,9 +115,9 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
 	var others []catalog.Member
-	c.store.with(func(s *catalog.State) {
+	c.store.read(func(s *catalog.State) {
 		for _, m := range s.Members() {
-			if m.ID != c.id.ID && c.here(&m) {
+			if m.ID != c.id.ID && c.isPresent(&m) {
 				others = append(others, m)
 			}
 		}
@@ -125,7 +125,7 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 	best := c.raft().Status()
 	for i := range others {
 		to := c.actorAddr(&others[i].Member)
-		b, err := c.transport.Request(ctx, to, kindSurvey, nil)
+		b, err := c.transport.Request(ctx, to, kindLogPosition, nil)
 		if err != nil {
 			return "", fmt.Errorf("node %s is there and does not say what it knows (%w): try again, or stop it if it is to be given up",
 				others[i].Name, err)
@@ -133,7 +133,7 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 		d := decoder{b: b}
 		term, last := d.uint(), d.uint()
 		if d.bad {
-			return "", errMessage
+			return "", errMalformed
 		}
 		if term > best.LastTerm || term == best.LastTerm && last > best.Last {
 			best.LastTerm, best.Last, addr = term, last, to
@@ -143,7 +143,7 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 }
 
 // surveyed answers longestLog.
-func (c *Cluster) surveyed(context.Context, transport.From, []byte) ([]byte, error) {
+func (c *Cluster) handleLogPosition(context.Context, transport.From, []byte) ([]byte, error) {
 	r := c.raft()
 	if r == nil {
 		return nil, errNoLeader
@@ -153,22 +153,22 @@ func (c *Cluster) surveyed(context.Context, transport.From, []byte) ([]byte, err
 }
 
 // recovered answers another survivor that was told to recover, and has found this log to be the longest.
-func (c *Cluster) recovered(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
+func (c *Cluster) handleRecover(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
 	return nil, c.Recover(ctx)
 }
 
 // refound makes this node the first voter of a new group, which goes on from this node's catalog.
-func (c *Cluster) refound() error {
+func (c *Cluster) forceNewCluster() error {
 	missing, restart := c.Missing(), catalog.RestartInfo{}
-	if c.o.Disk != nil && c.hooks.Load() == nil {
-		restart = c.o.Disk.RestartInfo()
+	if c.opts.Disk != nil && c.hooks.Load() == nil {
+		restart = c.opts.Disk.RestartInfo()
 	}
 	r, err := c.raft().ForceNewGroup(func() (applied uint64, err error) {
-		c.store.change(func(s *catalog.State) {
+		c.store.mutate(func(s *catalog.State) {
 			c.reports.Lock()
 			defer c.reports.Unlock()
 			next := s.AfterRestart(c.id.ID, restart)
-			if err = next.Recover(newID(), c.here, &c.reports.loads, time.Now().UnixMilli()); err == nil {
+			if err = next.Recover(newID(), c.isPresent, &c.reports.loads, time.Now().UnixMilli()); err == nil {
 				*s = *next
 			}
 			applied = s.Applied()
@@ -178,23 +178,23 @@ func (c *Cluster) refound() error {
 	if err != nil {
 		return fmt.Errorf("the catalog does not go on at this node (%w): stop it and start it again", err)
 	}
-	c.store.observe(r.Status())
+	c.store.setStatus(r.Status())
 	c.raftRunner.Store(r)
-	c.o.Logger.Warn("the cluster goes on without the nodes that are missing, as it was told to", "nodes", missing.Nodes,
+	c.opts.Logger.Warn("the cluster goes on without the nodes that are missing, as it was told to", "nodes", missing.Nodes,
 		"shards that begin empty", missing.Shards)
 	return nil
 }
 
 // successor returns a member of the cluster that has succeeded this node's by a recovery, nil if there is none.
-func (c *Cluster) successor() (found *membership.Member) {
-	origin, times := "", 0
-	c.store.with(func(s *catalog.State) { origin, times = s.Origin() })
+func (c *Cluster) recoveredClusterNode() (found *membership.Member) {
+	origin, recoveries := "", 0
+	c.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
 	if origin == "" {
 		return nil
 	}
 	for _, m := range c.membership.Members() {
-		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Count > times {
-			found, times = &m, m.Recovery.Count
+		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Count > recoveries {
+			found, recoveries = &m, m.Recovery.Count
 		}
 	}
 	return found
@@ -202,14 +202,14 @@ func (c *Cluster) successor() (found *membership.Member) {
 
 // follow asks a member of the recovered cluster whether this process belongs to it, and if so makes this node a
 // member of that. Its shards stay as they are.
-func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
+func (c *Cluster) joinRecoveredCluster(ctx context.Context, to *membership.Member) error {
 	if !c.recovering.TryLock() {
 		return nil
 	}
 	defer c.recovering.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
-	b, err := c.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindBelongs, nil)
+	b, err := c.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindCheckMembership, nil)
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
 	belongs, id := d.below(2), d.text(len(to.ID))
 	switch {
 	case d.bad:
-		return errMessage
+		return errMalformed
 	case belongs == 0:
 		return errors.New("the cluster was recovered without this node, whose data was given up: stop it, and start it again to join with none")
 	}
@@ -227,17 +227,17 @@ func (c *Cluster) follow(ctx context.Context, to *membership.Member) error {
 			return fmt.Errorf("begin the catalog's log anew: %w", err)
 		}
 	}
-	c.store.follow(id)
+	c.store.switchCluster(id)
 	if err := c.startRaft(false); err != nil {
 		return err
 	}
-	c.o.Logger.Info("this node follows the cluster that was recovered")
+	c.opts.Logger.Info("this node follows the cluster that was recovered")
 	return nil
 }
 
 // belongs answers follow.
-func (c *Cluster) belongs(_ context.Context, from transport.From, _ []byte) (b []byte, err error) {
-	c.store.with(func(s *catalog.State) {
+func (c *Cluster) handleCheckMembership(_ context.Context, from transport.From, _ []byte) (b []byte, err error) {
+	c.store.read(func(s *catalog.State) {
 		m := s.ByID(from.ID)
 		id, _ := s.Cluster()
 		yes := 0

@@ -49,7 +49,7 @@ func TestRecover(t *testing.T) {
 				_ = g.nodes[0].EndMove(within(t), i, p.MoveID, true)
 			}
 		}
-		return !slices.ContainsFunc(g.nodes, func(n *node) bool { return n.Owned() < 2 })
+		return !slices.ContainsFunc(g.nodes, func(n *node) bool { return n.ShardCount() < 2 })
 	})
 	if err := g.nodes[3].Recover(within(t)); !errors.Is(err, errHasQuorum) {
 		t.Fatal("a cluster that is well was recovered:", err)
@@ -60,9 +60,9 @@ func TestRecover(t *testing.T) {
 	}
 	left := g.nodes[3:]
 	g.wait("the loss of the quorum", func() bool {
-		return left[0].lostQuorum() == nil && left[1].lostQuorum() == nil && len(left[0].Missing().Nodes) == 3
+		return left[0].checkQuorumLost() == nil && left[1].checkQuorumLost() == nil && len(left[0].Missing().Nodes) == 3
 	})
-	if m := left[0].Missing(); m.Shards+left[0].Owned()+left[1].Owned() != 12 {
+	if m := left[0].Missing(); m.Shards+left[0].ShardCount()+left[1].ShardCount() != 12 {
 		t.Errorf("missing: %+v", m)
 	}
 	if err := left[0].Recover(within(t)); err != nil {
@@ -105,7 +105,7 @@ func TestRecoverLearner(t *testing.T) {
 	}
 	g.leader().stop()
 	left := g.up()[0]
-	g.wait("the loss of the leader", func() bool { return left.lostQuorum() == nil && len(left.Missing().Nodes) == 1 })
+	g.wait("the loss of the leader", func() bool { return left.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1 })
 	if err := left.Leave(within(t), false); err == nil {
 		t.Error("it has left, and nobody could have heard it")
 	}
@@ -113,5 +113,5 @@ func TestRecoverLearner(t *testing.T) {
 	if err := left.Recover(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the cluster of one", func(n *node) bool { return ownsAll(n, left.o.Name) && n.serves() && n.Owned() == 12 })
+	g.all("the cluster of one", func(n *node) bool { return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12 })
 }

@@ -21,16 +21,16 @@ const reportTimeout = time.Second
 
 // Report has what members have reported with their heartbeats to the catalog's leader.
 type Report struct {
-	Heard []Heard // by member, without those that this leader has not heard
-	Keys  []int64 // by shard, Unknown: not reported
-	Moves []Move
-	Plan  []placement.Move // what a rebalance would move beyond that
+	Heartbeats []HeartbeatAge // by member, without those that this leader has not heard
+	Keys       []int64        // by shard, Unknown: not reported
+	Moves      []Move
+	Plan       []placement.Move // what a rebalance would move beyond that
 }
 
 // Heard is how long ago, in milliseconds, a member's last heartbeat came.
-type Heard struct {
+type HeartbeatAge struct {
 	Member directory.MemberNumber
-	Ago    int64
+	Age    int64
 	Stall  string // The Stall.What of that heartbeat.
 }
 
@@ -50,16 +50,18 @@ type Move struct {
 // held, never the other way round.
 type reports struct {
 	sync.Mutex
-	loads catalog.Loads
-	signs map[string]sign // by member's identity
+	loads      catalog.Loads
+	heartbeats map[string]lastHeartbeat // by member's identity
 	// sick are the incarnations, by member's identity, whose heartbeats are not answered, so that their copies take over.
-	sick map[string]uint64
+	isolated map[string]uint64
 }
 
-func newReports() reports { return reports{signs: map[string]sign{}, sick: map[string]uint64{}} }
+func newReports() reports {
+	return reports{heartbeats: map[string]lastHeartbeat{}, isolated: map[string]uint64{}}
+}
 
 // sign is a member's last heartbeat.
-type sign struct {
+type lastHeartbeat struct {
 	incarnation       uint64
 	at                int64
 	moves             []Move
@@ -68,23 +70,23 @@ type sign struct {
 }
 
 // note keeps the contents of a heartbeat. The caller holds the state's and the loads' mutexes.
-func (c *Cluster) note(s *catalog.State, from transport.From, h *heartbeat) {
+func (c *Cluster) recordHeartbeat(s *catalog.State, from transport.From, h *heartbeat) {
 	m := s.ByID(from.ID)
 	if m == nil || m.Incarnation != from.Incarnation {
 		return
 	}
 	c.reports.loads.Report(s, from.ID, from.Incarnation, h.loads)
-	if len(c.reports.signs) > len(s.Members())+directory.MaxMembers {
-		maps.DeleteFunc(c.reports.signs, func(id string, _ sign) bool { return s.ByID(id) == nil })
+	if len(c.reports.heartbeats) > len(s.Members())+directory.MaxMembers {
+		maps.DeleteFunc(c.reports.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
-	c.reports.signs[from.ID] = sign{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}
+	c.reports.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}
 }
 
 // Report returns what is known of all members. It asks the leader, for reportPatience at most. If that does not
 // answer, complete is false and the report has only what this node knows.
 func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
 	if c.raft().Status().IsLeader {
-		return c.told(), true
+		return c.leaderReport(), true
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
@@ -95,21 +97,21 @@ func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
 			}
 		}
 	}
-	return c.own(), false
+	return c.localReport(), false
 }
 
 // reported answers a request for the leader's report.
-func (c *Cluster) reported(context.Context, transport.From, []byte) ([]byte, error) {
+func (c *Cluster) handleReport(context.Context, transport.From, []byte) ([]byte, error) {
 	if !c.raft().Status().IsLeader {
 		return nil, errNoLeader
 	}
-	r := c.told()
+	r := c.leaderReport()
 	return r.encode(), nil
 }
 
 // told returns the report of this node as the leader.
-func (c *Cluster) told() (r Report) {
-	c.store.with(func(s *catalog.State) {
+func (c *Cluster) leaderReport() (r Report) {
+	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
 		defer c.reports.Unlock()
 		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&c.reports.loads)
@@ -117,14 +119,14 @@ func (c *Cluster) told() (r Report) {
 			for _, k := range c.reports.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys
 			}
-			sign, ok := c.reports.signs[m.ID]
-			if !ok || sign.incarnation != m.Incarnation {
+			last, ok := c.reports.heartbeats[m.ID]
+			if !ok || last.incarnation != m.Incarnation {
 				continue
 			}
-			r.Heard = append(r.Heard, Heard{m.Number, c.now() - sign.at, sign.stall.What})
-			for _, v := range sign.moves {
+			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, c.now() - last.at, last.stall.Description})
+			for _, v := range last.moves {
 				if v.Shard < s.Shards() && s.Assignment(v.Shard).MoveID == v.ID {
-					v.Age += c.now() - sign.at
+					v.Age += c.now() - last.at
 					r.Moves = append(r.Moves, v)
 				}
 			}
@@ -135,8 +137,8 @@ func (c *Cluster) told() (r Report) {
 
 // own returns what this node knows by itself: its own state and, as a voter, how many keys the others had at
 // their last heartbeat to it.
-func (c *Cluster) own() (r Report) {
-	r.Keys = c.told().Keys
+func (c *Cluster) localReport() (r Report) {
+	r.Keys = c.leaderReport().Keys
 	hooks := c.hooks.Load()
 	if hooks == nil {
 		return r

@@ -11,20 +11,20 @@ import (
 )
 
 // ErrNobodyStays: all other nodes are ending, or have ended.
-var ErrNobodyStays = errors.New("no other node stays")
+var ErrNoMemberRemains = errors.New("no other node stays")
 
 // Rest tells the others that this node is about to end, and will be back soon, with the same disk. It returns once the catalog goes
 // on without the node: another one leads it, and most of those who vote are others. Stay takes it back.
-func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
-	ctx, cancel := context.WithCancelCause(asked)
+func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
+	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.done.Go(func() {
 		for ctx.Err() == nil && !c.IsLastMember() {
-			time.Sleep(resumeEvery)
+			time.Sleep(fastPollInterval)
 		}
-		cancel(ErrNobodyStays)
+		cancel(ErrNoMemberRemains)
 	})
-	m, ok := c.store.member()
+	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.incarnation {
 		return errIncarnationEnded
 	}
@@ -38,7 +38,7 @@ func (c *Cluster) BeginGracefulRestart(asked context.Context) error {
 			return context.Cause(ctx)
 		case <-c.ctx.Done():
 			return errStopped
-		case <-time.After(resumeEvery):
+		case <-time.After(fastPollInterval):
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func TestComesBackWithoutDirectory(t *testing.T) {
 func (g *group) replaced(old, now identity) {
 	g.t.Helper()
 	g.all("another replica in place of one that is lost", func(m *node) bool {
-		conf := m.store.group().Conf
+		conf := m.store.raftStatus().Conf
 		return !conf.Contains(old.RaftID) && conf.IsVoter(now.RaftID) && len(conf.Voters) == 3
 	})
 }
@@ -168,11 +168,11 @@ func TestFoundingCutShort(t *testing.T) {
 	g := newGroup(t)
 	g.found()
 	o := g.kept(g.joiner())
-	id, h, err := open(&o)
+	id, h, err := openNodeDir(&o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Cluster{o: o, id: id, nodeDir: h, store: newStore(id.ID)}
+	c := &Cluster{opts: o, id: id, nodeDir: h, store: newStore(id.ID)}
 	if err := c.startRaft(true); err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestLostData(t *testing.T) {
 	})
 	// Those who may lead next know it soon: it is the leader that ends.
 	for _, m := range g.nodes[1:] {
-		g.wait("what is shared", func() bool { r := m.told(); return r.Keys[11] == 111 })
+		g.wait("what is shared", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
 	}
 	g.start(g.again(n, false))
 	primary := func(d *directory.Topology, lost bool) bool {

@@ -70,7 +70,7 @@ func freeSpan() int {
 type logs struct {
 	mu    sync.Mutex
 	text  bytes.Buffer
-	waits atomic.Pointer[Waiting] // who said something last
+	waits atomic.Pointer[PendingNode] // who said something last
 }
 
 func (l *logs) Write(b []byte) (int, error) {
@@ -79,7 +79,7 @@ func (l *logs) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-func (l *logs) say(w Waiting, what string) {
+func (l *logs) say(w PendingNode, what string) {
 	l.waits.Store(&w)
 	fmt.Fprintln(l, "say:", what)
 }
@@ -151,7 +151,7 @@ func (n *node) boot(ctx context.Context) (err error) {
 // watch are hooks that note what they are told.
 func (n *node) watch() Hooks {
 	return Hooks{
-		Follow: func(d *directory.Topology) {
+		TopologyChanged: func(d *directory.Topology) {
 			if disk, ok := n.o.Disk.(*memory); ok {
 				disk.follow(d)
 			}
@@ -164,7 +164,7 @@ func (n *node) watch() Hooks {
 			defer n.mu.Unlock()
 			n.suspected[m] = suspected
 		},
-		Serve: func(until time.Duration) {
+		LeaseChanged: func(until time.Duration) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.until = until
@@ -179,7 +179,7 @@ func (n *node) watch() Hooks {
 			defer n.mu.Unlock()
 			return n.moves
 		},
-		Deposed: func() {
+		Superseded: func() {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.deposed = true

@@ -10,7 +10,7 @@ const maxStallText = 128
 
 // Stall describes an event loop or shard that makes no progress. The zero value means that there is none.
 type Stall struct {
-	What string // A sentence for people, without its full stop.
+	Description string // A sentence for people, without its full stop.
 	// TimedOut reports that the stall has lasted so long that the node should fail over.
 	TimedOut bool
 }
@@ -41,6 +41,6 @@ func (l *leader) resignIfStalled(st *replica.Status) {
 	}
 	if best.ID != 0 {
 		l.nextResignation = now + proposeTimeout.Milliseconds()
-		l.act(catalog.Transfer{RaftID: best.ID})
+		l.execute(catalog.Transfer{RaftID: best.ID})
 	}
 }

@@ -18,17 +18,17 @@ type store struct {
 	mu      sync.Mutex
 	state   *catalog.State
 	machine catalog.Machine
-	waits   map[uint64]chan catalog.Result // by request
+	waiters map[uint64]chan catalog.Result // by request
 	slots   *directory.Slots
 	status  replica.Status
 	// next is the identity of the cluster that this node follows while its state has not come yet, else "".
-	next    string
-	changed chan struct{} // has an element if something has changed
+	nextClusterID string
+	changed       chan struct{} // has an element if something has changed
 }
 
 func newStore(self string) *store {
-	s := &store{self: self, state: catalog.New(), waits: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1)}
-	s.machine = catalog.Machine{State: s.state, Done: s.done}
+	s := &store{self: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1)}
+	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
 	return s
 }
 
@@ -50,24 +50,24 @@ func (s *store) Snapshot() []byte {
 func (s *store) Restore(data []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.stir()
-	s.next = ""
+	defer s.wake()
+	s.nextClusterID = ""
 	return s.machine.Restore(data)
 }
 
 // done takes the result of every entry. The caller holds the mutex.
-func (s *store) done(_ uint64, r catalog.Result) {
-	if wait := s.waits[r.Request]; wait != nil {
-		delete(s.waits, r.Request)
+func (s *store) onApplied(_ uint64, r catalog.Result) {
+	if wait := s.waiters[r.Request]; wait != nil {
+		delete(s.waiters, r.Request)
 		wait <- r
 	}
 	if r.Changed {
-		s.stir()
+		s.wake()
 	}
 }
 
 // stir wakes the follower.
-func (s *store) stir() {
+func (s *store) wake() {
 	select {
 	case s.changed <- struct{}{}:
 	default:
@@ -75,7 +75,7 @@ func (s *store) stir() {
 }
 
 // begin sets the replica's first status.
-func (s *store) begin(st replica.Status) {
+func (s *store) initStatus(st replica.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.status.ID == 0 {
@@ -84,11 +84,11 @@ func (s *store) begin(st replica.Status) {
 }
 
 // observe takes the replica's new status.
-func (s *store) observe(st replica.Status) {
+func (s *store) setStatus(st replica.Status) {
 	s.mu.Lock()
 	s.status = st
 	s.mu.Unlock()
-	s.stir()
+	s.wake()
 }
 
 // reset empties the state, for another group's log.
@@ -99,10 +99,10 @@ func (s *store) reset() {
 }
 
 // follow makes this the store of the cluster with this identity. Until its state comes, the old one stays.
-func (s *store) follow(id string) {
+func (s *store) switchCluster(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.next, s.status = id, replica.Status{}
+	s.nextClusterID, s.status = id, replica.Status{}
 }
 
 // cluster returns the cluster's identity and name, "" before there is one.
@@ -110,7 +110,7 @@ func (s *store) cluster() (id, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, name = s.state.Cluster()
-	return cmp.Or(s.next, id), name
+	return cmp.Or(s.nextClusterID, id), name
 }
 
 // origin returns the identity with which the cluster was founded, and its recoveries since.
@@ -124,7 +124,7 @@ func (s *store) origin() (id string, r membership.Recovery) {
 }
 
 // group returns the replica's newest status.
-func (s *store) group() replica.Status {
+func (s *store) raftStatus() replica.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
@@ -135,27 +135,27 @@ func (s *store) await(request uint64) chan catalog.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := make(chan catalog.Result, 1)
-	s.waits[request] = c
+	s.waiters[request] = c
 	return c
 }
 
-func (s *store) giveUp(request uint64) {
+func (s *store) cancelWait(request uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.waits, request)
+	delete(s.waiters, request)
 }
 
 // with runs f with the state, which f must not change or keep.
-func (s *store) with(f func(*catalog.State)) {
+func (s *store) read(f func(*catalog.State)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.state)
 }
 
 // change runs f, which changes the state outside of the log.
-func (s *store) change(f func(*catalog.State)) {
-	s.with(f)
-	s.stir()
+func (s *store) mutate(f func(*catalog.State)) {
+	s.read(f)
+	s.wake()
 }
 
 // directory returns the state as a directory, nil before there is a cluster. The leader and the voters are the
@@ -173,8 +173,8 @@ func (s *store) topology() *directory.Topology {
 }
 
 // member returns this node's entry in the catalog, if it has one.
-func (s *store) member() (m catalog.Member, ok bool) {
-	s.with(func(st *catalog.State) {
+func (s *store) selfMember() (m catalog.Member, ok bool) {
+	s.read(func(st *catalog.State) {
 		if found := st.ByID(s.self); found != nil {
 			m, ok = *found, true
 		}

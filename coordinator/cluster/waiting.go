@@ -9,18 +9,18 @@ import (
 
 // Waiting is a node that is no member yet. If it was one before, an operator can see whom it waits for, and make it go on
 // without them.
-type Waiting struct{ c *Cluster }
+type PendingNode struct{ c *Cluster }
 
 // Directory returns the catalog as the node's last process knew it, nil: it knew none. If that is lost, it has what can be
 // told from the disk.
-func (w Waiting) Topology() *directory.Topology {
+func (w PendingNode) Topology() *directory.Topology {
 	if !w.c.isOrphan() {
 		return w.c.Topology()
 	}
-	me := w.c.me().Member
+	me := w.c.selfMember().Member
 	me.Number = 1
 	d := &directory.Topology{
-		Slots: directory.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.o.Cluster, Self: me.Number,
+		Slots: directory.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
 		Members: []directory.Member{me}, Assignments: make([]directory.Assignment, w.c.id.Shards),
 	}
 	for _, k := range w.c.storedShards() {
@@ -32,7 +32,7 @@ func (w Waiting) Topology() *directory.Topology {
 }
 
 // Missing returns what Recover would give up.
-func (w Waiting) Missing() Missing {
+func (w PendingNode) Missing() Missing {
 	if w.c.isOrphan() {
 		return Missing{Nodes: []string{"all others that there were"}, Shards: w.c.id.Shards - len(w.c.storedShards()), Keys: Unknown}
 	}
@@ -40,11 +40,11 @@ func (w Waiting) Missing() Missing {
 }
 
 // Recover makes the cluster go on without the nodes that are not up. Their data is given up.
-func (w Waiting) Recover(ctx context.Context) error { return w.c.Recover(ctx) }
+func (w PendingNode) Recover(ctx context.Context) error { return w.c.Recover(ctx) }
 
 // Settings returns the cluster's settings, pairs of name and value.
-func (w Waiting) Settings() (pairs []string) {
-	w.c.store.with(func(s *catalog.State) {
+func (w PendingNode) Settings() (pairs []string) {
+	w.c.store.read(func(s *catalog.State) {
 		s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
 	})
 	return pairs

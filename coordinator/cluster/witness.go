@@ -13,46 +13,46 @@ import (
 // attend runs at a witness until it stops. Once all nodes that had shards have ended, and none has its data on a disk, it makes
 // the witness forget the cluster, and calls over. Else the next nodes would wait for the last ones, in place of founding a cluster
 // with what those have saved.
-func (c *Cluster) witnessLoop(over func()) {
+func (c *Cluster) witnessLoop(stop func()) {
 	var since time.Time // when nobody was there any more
 	for {
 		select {
 		case <-c.ctx.Done():
 			return
-		case <-time.After(waitEvery):
+		case <-time.After(pollInterval):
 		}
-		switch there, left := c.dataNodeStatus(); {
-		case there:
+		switch alive, left := c.dataNodeStatus(); {
+		case alive:
 			since = time.Time{}
 		case since.IsZero() && !left:
 			since = time.Now()
-		case left || time.Since(since) > goneAfter:
-			c.o.Logger.Warn("all nodes with shards have ended, and none of them has a disk: this witness waits for a new cluster")
-			c.nodeDir.forgets.Store(true)
-			over()
+		case left || time.Since(since) > clusterGoneTimeout:
+			c.opts.Logger.Warn("all nodes with shards have ended, and none of them has a disk: this witness waits for a new cluster")
+			c.nodeDir.dropLogOnClose.Store(true)
+			stop()
 			return
 		}
 	}
 }
 
 // keepers tells whether a member that keeps keys is up, or will be back with them; if not, whether all have said that they end.
-func (c *Cluster) dataNodeStatus() (there, left bool) {
+func (c *Cluster) dataNodeStatus() (alive, left bool) {
 	left = true
 	for _, m := range c.store.topology().Members {
-		now, known := c.nodes.of(m.ID)
+		node, known := c.nodes.lookup(m.ID)
 		switch {
 		case m.Witness:
-		case m.DiskID != 0 || known && now.Status == membership.Alive && now.Incarnation == m.Incarnation:
+		case m.DiskID != 0 || known && node.Status == membership.Alive && node.Incarnation == m.Incarnation:
 			return true, false
 		default:
-			left = left && known && now.Status == membership.Left
+			left = left && known && node.Status == membership.Left
 		}
 	}
 	return false, left
 }
 
 // Witnessed tells whether there is a witness.
-func Witnessed(d *directory.Topology) bool {
+func HasWitness(d *directory.Topology) bool {
 	for i := range d.Members {
 		if d.Members[i].Witness {
 			return true

@@ -11,7 +11,7 @@ import (
 )
 
 // Durable tells where changes survive a loss of power.
-type Durable struct {
+type Durability struct {
 	Primaries bool // on the disks of all shards' owners
 	Replicas  int  // on those of so many other nodes at least
 }
@@ -20,69 +20,69 @@ type Durable struct {
 const flushTimeout = 3 * maxAge
 
 // Flush makes all changes durable that were made before the call, on all nodes that have a disk.
-func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durable, error) {
+func Flush(ctx context.Context, c Cluster, d *directory.Topology) (Durability, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool {
 		return m.DiskID == 0 || m.State == directory.Down
 	})
-	r := Request{Step: stepOutlast, Mark: catalog.RecoveryPoint{Layout: d.LayoutVersion()}}
-	responses, err := askAll(ctx, c, nodes, r)
+	r := Request{Step: stepFlushAdvance, Mark: catalog.RecoveryPoint{LayoutVersion: d.LayoutVersion()}}
+	responses, err := broadcast(ctx, c, nodes, r)
 	if err == nil {
-		r.Step, r.Mark.Positions = stepSync, positions(nodes, responses)
-		responses, err = askAll(ctx, c, nodes, r)
+		r.Step, r.Mark.Positions = stepFlushSync, positions(nodes, responses)
+		responses, err = broadcast(ctx, c, nodes, r)
 	}
 	if err != nil {
-		return Durable{}, err
+		return Durability{}, err
 	}
 	replicas := map[directory.MemberNumber]bool{}
 	for i, a := range responses {
 		replicas[nodes[i].Number] = a.Copies
 	}
-	is := Durable{Primaries: true, Replicas: directory.MaxReplicationFactor - 1}
+	durability := Durability{Primaries: true, Replicas: directory.MaxReplicationFactor - 1}
 	for i := range d.Members {
 		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n }) {
 			_, synced := replicas[n]
-			kept := slices.DeleteFunc(d.InSyncReplicas(n), func(m *directory.Member) bool { return !replicas[m.Number] })
-			is = Durable{is.Primaries && synced, min(is.Replicas, len(kept))}
+			durable := slices.DeleteFunc(d.InSyncReplicas(n), func(m *directory.Member) bool { return !replicas[m.Number] })
+			durability = Durability{durability.Primaries && synced, min(durability.Replicas, len(durable))}
 		}
 	}
-	return is, nil
+	return durability, nil
 }
 
 // Flusher runs one Flush at a time, for any number of clients. Set Flush before it is used.
 type Flusher struct {
-	Flush func() Durable
+	Flush func() Durability
 
-	mu           sync.Mutex
-	begun, ended uint64 // numbers of flushes
-	last         Durable
+	mu                sync.Mutex
+	started, finished uint64 // numbers of flushes
+	last              Durability
 }
 
 // Watch returns a function which tells how durable the changes from before this call are known to be, and whether that is as
 // much as wanted. If not it sees to another flush. It never waits. One goroutine at a time may call it.
-func (f *Flusher) Watch(wanted Durable) func() (is Durable, enough bool) {
+func (f *Flusher) Watch(wanted Durability) func() (durability Durability, enough bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	next, is, due := f.begun+1, Durable{}, time.Now()
-	return func() (Durable, bool) {
+	next, durability, due := f.started+1, Durability{}, time.Now()
+	return func() (Durability, bool) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.ended >= next {
-			is, next, due = Durable{is.Primaries || f.last.Primaries, max(is.Replicas, f.last.Replicas)}, f.ended+1, time.Now().Add(every)
+		if f.finished >= next {
+			durability, next, due = Durability{durability.Primaries || f.last.Primaries, max(durability.Replicas, f.last.Replicas)}, f.finished+1, time.Now().Add(pointInterval)
 		}
-		enough := (is.Primaries || !wanted.Primaries) && is.Replicas >= wanted.Replicas
-		if !enough && f.begun == f.ended && !time.Now().Before(due) {
-			f.begun++
+		enough := (durability.Primaries || !wanted.Primaries) && durability.Replicas >= wanted.Replicas
+		if !enough && f.started == f.finished && !time.Now().Before(due) {
+			f.started++
 			go f.run()
 		}
-		return is, enough
+		return durability, enough
 	}
 }
 
 func (f *Flusher) run() {
-	is := f.Flush()
+	durability := f.Flush()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.last, f.ended = is, f.begun
+	f.last, f.finished = durability, f.started
 }

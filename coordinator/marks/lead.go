@@ -17,115 +17,115 @@ import (
 // Catalog keeps the last mark.
 type Catalog interface {
 	// Last is catalog.LastMark, by this node's replica.
-	Last() catalog.RecoveryPoint
+	LastPoint() catalog.RecoveryPoint
 	// Set carries out a catalog.NewMark.
-	Set(ctx context.Context, next catalog.RecoveryPoint) error
+	SetPoint(ctx context.Context, next catalog.RecoveryPoint) error
 }
 
 // Cluster is what the leader makes marks with.
 type Cluster interface {
 	Catalog
 	// Led returns the directory if this node leads the catalog, else nil.
-	Led() *directory.Topology
+	LeaderTopology() *directory.Topology
 	// Ask calls Node.Answer at a member.
-	Ask(ctx context.Context, to *directory.Member, r Request) (Response, error)
+	Send(ctx context.Context, to *directory.Member, r Request) (Response, error)
 }
 
 const (
 	// every is the time between two marks, and again that to the next attempt if one has failed or a node waits.
-	every = time.Second
-	again = 100 * time.Millisecond
+	pointInterval = time.Second
+	retryInterval = 100 * time.Millisecond
 	// firstHold is how long a node holds output back for the others. That doubles with each mark that it was too short for, up to maxHold.
-	firstHold = 50 * time.Millisecond
-	maxHold   = 400 * time.Millisecond
+	minHold = 50 * time.Millisecond
+	maxHold = 400 * time.Millisecond
 	// maxAge is how long a mark counts while no other can be made. Going back to an older one would lose too much.
 	maxAge = 5 * time.Second
 )
 
 // errUnmarked: the cluster needs no marks, or can have none.
-var errUnmarked = errors.New("marks are for two nodes or more, all with a --dir and appendfsync everysec")
+var errDisabled = errors.New("marks are for two nodes or more, all with a --dir and appendfsync everysec")
 
 // leader makes marks.
 type leader struct {
 	Cluster
-	hold time.Duration
-	good time.Time // when the last mark was known to be up to date
+	hold        time.Duration
+	lastCurrent time.Time // when the last mark was known to be up to date
 }
 
 // Lead makes marks whenever this node leads the catalog, until ctx ends.
-func Lead(ctx context.Context, c Cluster, log *slog.Logger) {
-	l := leader{c, firstHold, time.Now()}
-	for pause := every; ; {
+func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
+	l := leader{c, minHold, time.Now()}
+	for pause := pointInterval; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
 		}
-		began, d := time.Now(), c.Led()
-		if pause = every; d == nil {
-			l.good = began
+		began, d := time.Now(), c.LeaderTopology()
+		if pause = pointInterval; d == nil {
+			l.lastCurrent = began
 			continue
 		}
 		wanted, err := l.createPoint(ctx, d)
-		unmarked := errors.Is(err, errUnmarked)
+		disabled := errors.Is(err, errDisabled)
 		if err == nil {
-			l.good = began
-		} else if len(c.Last().Positions) > 0 && (unmarked || time.Since(l.good) > maxAge) && l.giveUp(ctx) && !unmarked {
+			l.lastCurrent = began
+		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > maxAge) && l.invalidate(ctx) && !disabled {
 			log.Warn("the nodes cannot mark a moment that all disks have: a loss of power of all of them may now leave half a transaction", "error", err)
 		}
-		if pause = max(again, every-time.Since(began)); wanted || err != nil && !unmarked && time.Since(l.good) < maxAge {
-			pause = again
+		if pause = max(retryInterval, pointInterval-time.Since(began)); wanted || err != nil && !disabled && time.Since(l.lastCurrent) < maxAge {
+			pause = retryInterval
 		}
 	}
 }
 
 // giveUp ends the last mark, and tells whether it could.
-func (l *leader) giveUp(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, every)
+func (l *leader) invalidate(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, pointInterval)
 	defer cancel()
-	return l.Set(ctx, catalog.RecoveryPoint{}) == nil
+	return l.SetPoint(ctx, catalog.RecoveryPoint{}) == nil
 }
 
 // mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
 func (l *leader) createPoint(ctx context.Context, d *directory.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.Witness || m.State == directory.Down })
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m directory.Member) bool { return m.DiskID == 0 }) {
-		return false, errUnmarked
+		return false, errDisabled
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
-	last := l.Last()
-	r := Request{Step: StepLook, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, Layout: d.LayoutVersion()}}
-	responses, err := askAll(ctx, l, nodes, r)
+	last := l.LastPoint()
+	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
+	responses, err := broadcast(ctx, l, nodes, r)
 	if slices.ContainsFunc(responses, func(a Response) bool { return a.Off }) {
-		return false, errUnmarked
+		return false, errDisabled
 	}
 	wanted = slices.ContainsFunc(responses, func(a Response) bool { return a.Waits })
 	if err != nil || !wanted && slices.Equal(positions(nodes, responses), last.Positions) {
 		return false, err
 	}
 	r.Step = StepHold
-	if responses, err = askAll(ctx, l, nodes, r); err != nil {
+	if responses, err = broadcast(ctx, l, nodes, r); err != nil {
 		return false, err // the nodes let go by themselves
 	}
-	r.Step, r.Mark.Positions = StepKeep, positions(nodes, responses)
-	if _, err = askAll(ctx, l, nodes, r); err != nil {
+	r.Step, r.Mark.Positions = StepSync, positions(nodes, responses)
+	if _, err = broadcast(ctx, l, nodes, r); err != nil {
 		l.hold = min(2*l.hold, maxHold)
 		return false, err
 	}
-	l.hold = max(l.hold/2, firstHold)
-	return wanted, l.Set(ctx, r.Mark)
+	l.hold = max(l.hold/2, minHold)
+	return wanted, l.SetPoint(ctx, r.Mark)
 }
 
 // askAll asks the nodes at the same time.
-func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request) ([]Response, error) {
+func broadcast(ctx context.Context, c Cluster, nodes []directory.Member, r Request) ([]Response, error) {
 	responses, errs := make([]Response, len(nodes)), make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i := range nodes {
 		all.Go(func() {
-			own := r
-			own.To = nodes[i].IncarnationID
-			if responses[i], errs[i] = c.Ask(ctx, &nodes[i], own); errs[i] != nil {
+			request := r
+			request.To = nodes[i].IncarnationID
+			if responses[i], errs[i] = c.Send(ctx, &nodes[i], request); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s: %w", nodes[i].Name, errs[i])
 			}
 		})
@@ -134,9 +134,9 @@ func askAll(ctx context.Context, c Cluster, nodes []directory.Member, r Request)
 	return responses, errors.Join(errs...)
 }
 
-func positions(nodes []directory.Member, responses []Response) (all []catalog.Position) {
+func positions(nodes []directory.Member, responses []Response) (all []catalog.LogPosition) {
 	for i, a := range responses {
-		all = append(all, catalog.Position{IncarnationID: nodes[i].IncarnationID, Position: a.Position, Boot: a.Boot})
+		all = append(all, catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: a.Position, BootID: a.Boot})
 	}
 	return all
 }

@@ -32,23 +32,23 @@ func newWorld() *world {
 	return w
 }
 
-func (w *world) RecoveryPointsEnabled() bool                                { return true }
-func (w *world) Ready(directory.IncarnationID, uint64) bool                 { return true }
-func (w *world) Keep(context.Context, *catalog.RecoveryPoint) (bool, error) { return true, nil }
-func (w *world) Led() *directory.Topology                                   { return w.d }
+func (w *world) RecoveryPointsEnabled() bool                                  { return true }
+func (w *world) Ready(directory.IncarnationID, uint64) bool                   { return true }
+func (w *world) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) { return true, nil }
+func (w *world) LeaderTopology() *directory.Topology                          { return w.d }
 
-func (w *world) Ask(ctx context.Context, to *directory.Member, r Request) (Response, error) {
+func (w *world) Send(ctx context.Context, to *directory.Member, r Request) (Response, error) {
 	w.asked(int(to.IncarnationID-1), r)
-	return w.nodes[to.IncarnationID-1].Answer(ctx, r)
+	return w.nodes[to.IncarnationID-1].Handle(ctx, r)
 }
 
-func (w *world) Last() catalog.RecoveryPoint {
+func (w *world) LastPoint() catalog.RecoveryPoint {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
 }
 
-func (w *world) Set(_ context.Context, next catalog.RecoveryPoint) error {
+func (w *world) SetPoint(_ context.Context, next catalog.RecoveryPoint) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next.Number = w.last.Number + 1
@@ -70,8 +70,8 @@ func (w *world) write(at int) uint64 {
 func TestMarkIsOneMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
-		l := leader{Cluster: w, hold: firstHold}
-		for _, late := range []time.Duration{firstHold / 2, 3 * firstHold, 3 * firstHold, 3 * firstHold} {
+		l := leader{Cluster: w, hold: minHold}
+		for _, late := range []time.Duration{minHold / 2, 3 * minHold, 3 * minHold, 3 * minHold} {
 			var first, second uint64
 			var client sync.WaitGroup
 			w.asked = func(to int, r Request) {
@@ -85,7 +85,7 @@ func TestMarkIsOneMoment(t *testing.T) {
 			if _, err := l.createPoint(t.Context(), w.d); (err == nil) != inTime {
 				t.Errorf("a node is %v late: %v", late, err)
 			}
-			if client.Wait(); w.last.Of(1).Position < first && w.last.Of(2).Position >= second {
+			if client.Wait(); w.last.PositionOf(1).Position < first && w.last.PositionOf(2).Position >= second {
 				t.Errorf("the mark %v is between %d and %d", w.last, first, second)
 			}
 		}
@@ -101,13 +101,13 @@ func TestOutlast(t *testing.T) {
 		w := newWorld()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go Lead(ctx, w, slog.New(slog.DiscardHandler))
-		if time.Sleep(time.Minute + every/2); w.Last().Number != 1 {
-			t.Errorf("%d marks were made", w.Last().Number)
+		go RunLeader(ctx, w, slog.New(slog.DiscardHandler))
+		if time.Sleep(time.Minute + pointInterval/2); w.LastPoint().Number != 1 {
+			t.Errorf("%d marks were made", w.LastPoint().Number)
 		}
 		for _, led := range []bool{true, false} {
-			position, err := w.write(0), w.nodes[0].Outlast(t.Context())
-			if last := w.Last(); err != nil || led != (len(last.Positions) > 0) || led && last.Of(1).Position < position {
+			position, err := w.write(0), w.nodes[0].AwaitNewPoint(t.Context())
+			if last := w.LastPoint(); err != nil || led != (len(last.Positions) > 0) || led && last.PositionOf(1).Position < position {
 				t.Errorf("after position %d the mark is %v: %v", position, last, err)
 			}
 			cancel()

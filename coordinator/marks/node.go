@@ -23,11 +23,11 @@ type Request struct {
 
 // The steps of a mark, and those of Flush.
 const (
-	StepLook = iota
+	StepProbe = iota
 	StepHold
-	StepKeep
-	stepOutlast
-	stepSync
+	StepSync
+	stepFlushAdvance
+	stepFlushSync
 )
 
 // Answer is a node's, as JSON too.
@@ -45,7 +45,7 @@ type Disk interface {
 	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
 	Ready(p directory.IncarnationID, layout uint64) bool
 	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
-	Keep(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error)
+	SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error)
 }
 
 // Node is a node's part in marks. Set its exported fields before it is used.
@@ -57,74 +57,74 @@ type Node struct {
 	// After, if not nil, stands for time.AfterFunc, in the simulator.
 	After func(time.Duration, func())
 	// Poll, if not nil, stands for poll there.
-	Poll func(ctx context.Context, most time.Duration, done func() bool) (bool, error)
+	Poll func(ctx context.Context, timeout time.Duration, done func() bool) (bool, error)
 
 	waiting atomic.Int32 // calls of Outlast
 
-	mu    sync.Mutex
-	next  uint64            // the highest number that a mark may get which has been begun
-	round uint64            // for which output is held back
-	held  *changelog.Reader // which never has anything safe; nil: nothing is held back
+	mu         sync.Mutex
+	maxStarted uint64            // the highest number that a mark may get which has been begun
+	round      uint64            // for which output is held back
+	outputHold *changelog.Reader // which never has anything safe; nil: nothing is held back
 }
 
 var (
-	errUnready = errors.New("it has got shards that are not on its disk yet")
-	errLate    = errors.New("the other nodes have taken too long")
+	errNotReady    = errors.New("it has got shards that are not on its disk yet")
+	errHoldExpired = errors.New("the other nodes have taken too long")
 )
 
 // Answer carries out a step.
-func (n *Node) Answer(ctx context.Context, r Request) (Response, error) {
+func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	switch {
-	case r.Step == StepKeep && !n.release(r.Round):
-		return Response{}, errLate
-	case r.Step == StepLook && !n.Disk.RecoveryPointsEnabled():
+	case r.Step == StepSync && !n.release(r.Round):
+		return Response{}, errHoldExpired
+	case r.Step == StepProbe && !n.Disk.RecoveryPointsEnabled():
 		return Response{Off: true}, nil
-	case !n.Disk.Ready(r.To, r.Mark.Layout):
-		return Response{}, errUnready
-	case r.Step == StepKeep, r.Step == stepSync:
-		replicas, err := n.Disk.Keep(ctx, &r.Mark)
+	case !n.Disk.Ready(r.To, r.Mark.LayoutVersion):
+		return Response{}, errNotReady
+	case r.Step == StepSync, r.Step == stepFlushSync:
+		replicas, err := n.Disk.SyncTo(ctx, &r.Mark)
 		return Response{Copies: replicas}, err
-	case r.Step == stepOutlast:
-		return Response{Position: n.Log.Last()}, n.Outlast(ctx)
+	case r.Step == stepFlushAdvance:
+		return Response{Position: n.Log.Last()}, n.AwaitNewPoint(ctx)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.next = max(n.next, r.Mark.Number+1); r.Step == StepLook {
+	if n.maxStarted = max(n.maxStarted, r.Mark.Number+1); r.Step == StepProbe {
 		return Response{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
 	}
-	if n.held != nil {
-		n.held.Close()
+	if n.outputHold != nil {
+		n.outputHold.Close()
 	}
 	// A new reader also ends the piece that the others get next, so a frame on the disk ends at its position.
-	n.round, n.held = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
+	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
 		n.After(hold, release)
 	} else {
 		time.AfterFunc(hold, release)
 	}
-	return Response{Position: n.held.From(), Boot: n.Boot}, nil
+	return Response{Position: n.outputHold.From(), Boot: n.Boot}, nil
 }
 
 // release lets output go that was held back for a round; false: it has gone before.
 func (n *Node) release(round uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.held == nil || n.round != round {
+	if n.outputHold == nil || n.round != round {
 		return false
 	}
-	n.held.Close()
-	n.held = nil
+	n.outputHold.Close()
+	n.outputHold = nil
 	return true
 }
 
 // lookEvery is how often Outlast looks at the catalog.
-const lookEvery = 10 * time.Millisecond
+const pollInterval = 10 * time.Millisecond
 
 // Outlast returns nil once the cluster will never go back to a moment before the call. That takes about a second, or no time
 // where there are no marks. If no new mark comes it ends the last one.
-func (n *Node) Outlast(ctx context.Context) error {
+func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
-	old := n.next // marks up to this one may be from before now
+	old := n.maxStarted // marks up to this one may be from before now
 	n.mu.Unlock()
 	n.waiting.Add(1)
 	defer n.waiting.Add(-1)
@@ -133,25 +133,25 @@ func (n *Node) Outlast(ctx context.Context) error {
 		wait = poll
 	}
 	done, err := wait(ctx, maxAge, func() bool {
-		last := n.Catalog.Last()
+		last := n.Catalog.LastPoint()
 		return old == 0 || last.Number > old || last.Number == old && len(last.Positions) == 0
 	})
 	if done || err != nil {
 		return err
 	}
-	return n.Catalog.Set(ctx, catalog.RecoveryPoint{})
+	return n.Catalog.SetPoint(ctx, catalog.RecoveryPoint{})
 }
 
 // poll calls done until that returns true, for some time at most, and tells whether it has.
-func poll(ctx context.Context, most time.Duration, done func() bool) (bool, error) {
-	for began := time.Now(); time.Since(began) < most; {
+func poll(ctx context.Context, timeout time.Duration, done func() bool) (bool, error) {
+	for began := time.Now(); time.Since(began) < timeout; {
 		if done() {
 			return true, nil
 		}
 		select {
 		case <-ctx.Done():
 			return false, context.Cause(ctx)
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 	return false, nil

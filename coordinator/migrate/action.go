@@ -31,8 +31,8 @@ type (
 	ProposeCommit struct{ Move uint64 }
 	// ProposeAbort proposes to the catalog that the move ends.
 	ProposeAbort struct {
-		Move uint64
-		Why  string
+		Move   uint64
+		Reason string
 	}
 )
 

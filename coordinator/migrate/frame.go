@@ -37,20 +37,20 @@ const (
 // A frame is a byte of kind, the shard, the move and the number in little endian,
 // and the body to its end.
 const (
-	frameHead = 1 + 2 + 8 + 8
+	frameHeaderSize = 1 + 2 + 8 + 8
 	// MaxReason bounds the reason of a refusal, in bytes.
 	MaxReason = 256
 	// MaxFrame bounds a frame, in bytes.
-	MaxFrame = frameHead + engine.MaxChunk
+	MaxFrame = frameHeaderSize + engine.MaxChunk
 )
 
 var errFrame = errors.New("migrate: malformed frame")
 
 // Append appends the frame's bytes to dst.
-func (f *Frame) Append(dst []byte) []byte { return append(f.AppendHead(dst), f.Body...) }
+func (f *Frame) Append(dst []byte) []byte { return append(f.AppendHeader(dst), f.Body...) }
 
 // AppendHead appends the frame without its body.
-func (f *Frame) AppendHead(dst []byte) []byte {
+func (f *Frame) AppendHeader(dst []byte) []byte {
 	dst = append(dst, byte(f.Kind))
 	dst = binary.LittleEndian.AppendUint16(dst, f.Shard)
 	dst = binary.LittleEndian.AppendUint64(dst, f.Move)
@@ -59,7 +59,7 @@ func (f *Frame) AppendHead(dst []byte) []byte {
 
 // Parse reads a frame, which comes from the network. Its body is a part of b.
 func Parse(b []byte) (f Frame, err error) {
-	if len(b) < frameHead || len(b) > MaxFrame {
+	if len(b) < frameHeaderSize || len(b) > MaxFrame {
 		return f, errFrame
 	}
 	f = Frame{
@@ -67,7 +67,7 @@ func Parse(b []byte) (f Frame, err error) {
 		Shard: binary.LittleEndian.Uint16(b[1:]),
 		Move:  binary.LittleEndian.Uint64(b[3:]),
 		Seq:   binary.LittleEndian.Uint64(b[11:]),
-		Body:  b[frameHead:],
+		Body:  b[frameHeaderSize:],
 	}
 	limit := 0
 	switch f.Kind {

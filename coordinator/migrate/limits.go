@@ -20,17 +20,17 @@ const (
 	LockedKeysTimeout = 1000
 	// MaxBehind is how many bytes of changes may wait to be sent. With more the shard is sealed until half of
 	// them are sent. So it moves however fast clients write.
-	MaxBehind = 1 << 20
+	ThrottleBacklog = 1 << 20
 	// MaxWaiting is how many bytes of changes may wait while the target is silent and clients go on. With more
 	// the move ends.
-	MaxWaiting = 64 << 20
+	MaxBacklog = 64 << 20
 	// PollEvery is after what time an export that had nothing to send is asked again.
-	PollEvery = 2
+	PollInterval = 2
 	// ResendAfter is after what time without an acknowledgement all chunks are sent again. It is much longer
 	// than a round trip, even over a busy link.
 	ResendAfter = 300
 	// ProposeEvery is how often a proposal is repeated until it has an effect.
-	ProposeEvery = 200
+	ProposeInterval = 200
 	// SealLimit is how long a shard may be sealed before the move is given up.
 	SealTimeout = 2000
 	// StallLimit is after what time without an acknowledgement the move is given up.

@@ -22,22 +22,22 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		now  directory.Assignment
-		want Verdict
+		want Outcome
 	}{
 		{"the same", moving, Undecided},
 		{"committed", committed, Committed},
 		{"committed, and moving on", directory.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
 		{"aborted", aborted, Aborted},
 		{"aborted, and another move begun", directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
-		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Void},
-		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Void},
-		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Void},
-		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Void},
-		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, Exchanged},
-		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Void},
-		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Void},
+		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
+		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
+		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
+		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
+		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
+		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
+		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
 	} {
-		if got := Judge(moving, c.now); got != c.want {
+		if got := OutcomeOf(moving, c.now); got != c.want {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -52,7 +52,7 @@ func say(actions []Action) string {
 			kind := map[FrameKind]string{FrameChunk: "chunk", FrameAck: "ack", FrameReady: "ready", FrameRefuse: "refuse"}[a.Frame.Kind]
 			words = append(words, fmt.Sprint(kind, " ", a.Frame.Seq))
 		case ProposeAbort:
-			words = append(words, "abort: "+a.Why)
+			words = append(words, "abort: "+a.Reason)
 		default:
 			words = append(words, strings.TrimPrefix(fmt.Sprintf("%T", a), "migrate."))
 		}
@@ -81,7 +81,7 @@ func TestSourceToTheEnd(t *testing.T) {
 	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, left(much), 1), "chunk 0, ExportChunk")
 	expect(t, "nothing just now", s.Chunk(nil, false, nil, left(much), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
-	expect(t, "ask again", s.Tick(2+PollEvery, 0), "ExportChunk")
+	expect(t, "ask again", s.Tick(2+PollInterval, 0), "ExportChunk")
 	expect(t, "little left", s.Chunk([]byte("1"), false, nil, left(0), 10), "chunk 1, Seal, ExportChunk")
 	expect(t, "acknowledged", s.Frame(frame(FrameAck, 1), 11), "")
 	expect(t, "the last", s.Chunk([]byte("2"), true, nil, left(0), 12), "chunk 2")
@@ -90,9 +90,9 @@ func TestSourceToTheEnd(t *testing.T) {
 	expect(t, "of another move", s.Frame(&Frame{Kind: FrameAck, Move: 8, Seq: 3}, 13), "")
 	expect(t, "all", s.Frame(frame(FrameAck, 3), 14), "ProposeCommit")
 	expect(t, "not decided", s.Assigned(moving, 15), "")
-	expect(t, "again", s.Tick(14+ProposeEvery, 0), "ProposeCommit")
+	expect(t, "again", s.Tick(14+ProposeInterval, 0), "ProposeCommit")
 	expect(t, "committed", s.Assigned(committed, 300), "Drop")
-	if !s.Over() {
+	if !s.Done() {
 		t.Error("it is not over")
 	}
 	expect(t, "afterwards", s.Assigned(aborted, 301), "")
@@ -107,7 +107,7 @@ func TestSourceSendsAgain(t *testing.T) {
 	expect(t, "in time", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
 	expect(t, "once", s.Tick(ResendAfter+1, 0), "")
 	expect(t, "the target begins", s.Frame(frame(FrameReady, 1), 400), "chunk 1")
-	expect(t, "the link is back", s.Linked(401), "chunk 1")
+	expect(t, "the link is back", s.Reconnected(401), "chunk 1")
 }
 
 func TestSourceWindow(t *testing.T) {
@@ -136,7 +136,7 @@ func TestSourceGivesUp(t *testing.T) {
 	}
 	s := begin()
 	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), left(much), 2), "abort: why")
-	expect(t, "again", s.Tick(2+ProposeEvery, 0), "abort: why")
+	expect(t, "again", s.Tick(2+ProposeInterval, 0), "abort: why")
 	expect(t, "no frame changes that", s.Frame(frame(FrameAck, 1), 3), "")
 	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
 
@@ -152,7 +152,7 @@ func TestSourceGivesUp(t *testing.T) {
 	s.Frame(frame(FrameAck, 2), 30)
 	s.Tick(SealTimeout, 0)
 	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: sealed for too long")
-	expect(t, "it stays sealed", s.Tick(10+SealTimeout+ProposeEvery, 0), "abort: sealed for too long")
+	expect(t, "it stays sealed", s.Tick(10+SealTimeout+ProposeInterval, 0), "abort: sealed for too long")
 	expect(t, "the commit was first", s.Assigned(committed, 9999), "Drop")
 
 	for _, done := range []bool{false, true} {
@@ -181,13 +181,13 @@ func TestSourceBehind(t *testing.T) {
 	chunk := func(left, behind int, now int64) []Action {
 		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: behind}, now)
 	}
-	expect(t, "much", chunk(much, MaxBehind, 1), "chunk 0, ExportChunk")
-	expect(t, "too much", chunk(much, MaxBehind+1, 2), "chunk 1, Seal, ExportChunk")
-	expect(t, "still much", chunk(much, MaxBehind/2+1, 3), "chunk 2, ExportChunk")
-	expect(t, "less", chunk(much, MaxBehind/2, 4), "chunk 3, Resume, ExportChunk")
+	expect(t, "much", chunk(much, ThrottleBacklog, 1), "chunk 0, ExportChunk")
+	expect(t, "too much", chunk(much, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
+	expect(t, "still much", chunk(much, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
+	expect(t, "less", chunk(much, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
-	expect(t, "too much again", chunk(much, MaxBehind+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
-	expect(t, "it was not sealed all the time", s.Tick(3+SealTimeout, MaxBehind), "")
+	expect(t, "too much again", chunk(much, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
+	expect(t, "it was not sealed all the time", s.Tick(3+SealTimeout, ThrottleBacklog), "")
 	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
 	expect(t, "changes only", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
 	expect(t, "for long", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
@@ -198,10 +198,10 @@ func TestSourceSilence(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	s.Chunk([]byte("x"), false, nil, left(much), 1)
-	expect(t, "too much", s.Tick(2, MaxBehind+1), "Seal")
-	expect(t, "silence", s.Tick(1+ResendAfter, MaxBehind+1), "chunk 0, Resume")
-	expect(t, "much", s.Tick(2+ResendAfter, MaxWaiting), "")
-	expect(t, "too much for anybody", s.Tick(3+ResendAfter, MaxWaiting+1), "abort: the target takes too little of what changes")
+	expect(t, "too much", s.Tick(2, ThrottleBacklog+1), "Seal")
+	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
+	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
+	expect(t, "too much for anybody", s.Tick(3+ResendAfter, MaxBacklog+1), "abort: the target takes too little of what changes")
 }
 
 // What sagas hold for long is waited for with the shard sealed.
@@ -229,13 +229,13 @@ func TestTarget(t *testing.T) {
 	expect(t, "done", g.Imported(false, nil), "ack 1, ImportChunk")
 	expect(t, "done", g.Imported(false, nil), "ack 2")
 	expect(t, "the acknowledgement was lost", g.Frame(frame(FrameChunk, 0)), "ack 2")
-	expect(t, "the link is back", g.Linked(), "ready 2")
+	expect(t, "the link is back", g.Reconnected(), "ready 2")
 	expect(t, "the last", g.Frame(frame(FrameChunk, 2)), "ImportChunk")
 	expect(t, "done", g.Imported(true, nil), "ack 3")
 	expect(t, "not decided", g.Assigned(moving), "")
 	expect(t, "committed", g.Assigned(committed), "Open")
-	if !g.Over() || g.Err() != nil {
-		t.Error("over:", g.Over(), g.Err())
+	if !g.Done() || g.Err() != nil {
+		t.Error("over:", g.Done(), g.Err())
 	}
 	expect(t, "afterwards", g.Frame(frame(FrameChunk, 2)), "")
 }
@@ -251,7 +251,7 @@ func TestTargetDiscards(t *testing.T) {
 	g := NewTarget(0, moving)
 	g.Begin()
 	expect(t, "without data", g.Assigned(committed), "Discard")
-	if g.Err() != ErrWithoutData {
+	if g.Err() != ErrIncomplete {
 		t.Error("no error:", g.Err())
 	}
 }

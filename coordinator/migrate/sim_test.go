@@ -152,7 +152,7 @@ func (w *world) learn(n *node, version int) {
 	p := w.versions[version]
 	if n.source != nil {
 		w.carry(n, n.source.Assigned(p, w.now))
-		if n.source.Over() {
+		if n.source.Done() {
 			n.source = nil
 		}
 	}
@@ -161,7 +161,7 @@ func (w *world) learn(n *node, version int) {
 		if err := n.target.Err(); err != nil {
 			w.t.Fatal(err)
 		}
-		if n.target.Over() {
+		if n.target.Done() {
 			n.target = nil
 		}
 	}
@@ -254,7 +254,7 @@ func (w *world) work(n *node) {
 		if n.source != nil && n.source.Move() == a.Move {
 			p := n.e.ExportProgress()
 			if w.rand.Intn(10) == 0 {
-				p.PendingBytes += MaxBehind // as if clients wrote faster
+				p.PendingBytes += ThrottleBacklog // as if clients wrote faster
 			}
 			w.carry(n, n.source.Chunk(chunk, done, nil, p, w.now))
 		}
@@ -272,7 +272,7 @@ func (w *world) work(n *node) {
 		n.e.BeginImport(a.Move, shard.Makers())
 	case ImportChunk:
 		err := n.e.ImportChunk(a.Chunk)
-		if n.target != nil && n.target.busy {
+		if n.target != nil && n.target.importing {
 			w.carry(n, n.target.Imported(n.e.ImportComplete(), err))
 		}
 	case Open:
@@ -401,10 +401,10 @@ func (w *world) step() {
 func (w *world) linked() {
 	for _, n := range w.nodes[1:] {
 		if n.source != nil {
-			w.carry(n, n.source.Linked(w.now))
+			w.carry(n, n.source.Reconnected(w.now))
 		}
 		if n.target != nil {
-			w.carry(n, n.target.Linked())
+			w.carry(n, n.target.Reconnected())
 		}
 	}
 }

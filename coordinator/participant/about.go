@@ -19,20 +19,20 @@ import (
 // all numbers as varints. Locks of keys that were only read are there too: the saga may still commit, and
 // until then nobody may change what it has seen.
 const (
-	aboutVersion = 1
-	allKeys      = keyspace.Databases
+	metadataVersion = 1
+	allKeys         = keyspace.Databases
 )
 
 // record is what a participant keeps for the log.
-type record struct {
-	logged bool   // there was a log when it began
-	locks  []byte // those that its tasks have needed, as above
-	made   bool   // the log says that it is prepared, and not yet how that has ended
-	wrote  bool   // it has changed something
+type logState struct {
+	logged        bool   // there was a log when it began
+	locks         []byte // those that its tasks have needed, as above
+	prepareLogged bool   // the log says that it is prepared, and not yet how that has ended
+	wrote         bool   // it has changed something
 }
 
 // add adds the locks of a round's work.
-func (r *record) add(work []engine.Work) {
+func (r *logState) addLocks(work []engine.Work) {
 	for i := range work {
 		work[i].EachLock(func(key locks.Key) {
 			db := uint64(key.DB)
@@ -48,42 +48,42 @@ func (r *record) add(work []engine.Work) {
 }
 
 // id returns the log's identity of a participant.
-func (n *Participants) id(p *participant) changelog.Saga {
-	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(n.of)}
+func (n *Participants) logID(p *participant) changelog.Saga {
+	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(n.incarnation)}
 }
 
 // about returns what the log is to have about p.
-func (p *participant) about() []byte {
-	b := binary.AppendUvarint([]byte{aboutVersion}, uint64(len(p.undecided)))
+func (p *participant) prepareMetadata() []byte {
+	b := binary.AppendUvarint([]byte{metadataVersion}, uint64(len(p.undecided)))
 	for _, q := range p.undecided {
 		b = binary.AppendUvarint(b, uint64(q))
 	}
-	return append(b, p.record.locks...)
+	return append(b, p.logState.locks...)
 }
 
 // Promise is what the log has about a participant that was prepared when the node's process ended.
-type Promise struct {
+type PrepareRecord struct {
 	Saga         engine.SagaID
 	Attempt      uint64
-	Of           directory.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
+	Incarnation  directory.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
 	Participants []directory.IncarnationID
 	Locks        map[int][]locks.Key // by shard
 }
 
-var errAbout = errors.New("participant: the log says of a prepared saga what this version cannot read")
+var errBadMetadata = errors.New("participant: the log says of a prepared saga what this version cannot read")
 
 // ReadPromise reads what the log has about a participant.
-func ReadPromise(id changelog.Saga, about []byte) (*Promise, error) {
-	p := &Promise{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Of: directory.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
-	r := aboutReader{rest: about}
-	if version := r.number(); version != aboutVersion {
-		return nil, errAbout
+func ParsePrepareRecord(id changelog.Saga, metadata []byte) (*PrepareRecord, error) {
+	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Incarnation: directory.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
+	r := metadataReader{rest: metadata}
+	if version := r.uvarint(); version != metadataVersion {
+		return nil, errBadMetadata
 	}
-	for n := r.number(); n > 0 && !r.bad; n-- {
-		p.Participants = append(p.Participants, directory.IncarnationID(r.number()))
+	for n := r.uvarint(); n > 0 && !r.bad; n-- {
+		p.Participants = append(p.Participants, directory.IncarnationID(r.uvarint()))
 	}
 	for len(r.rest) > 0 && !r.bad {
-		shard, db, name := int(r.number()), r.number(), r.text()
+		shard, db, name := int(r.uvarint()), r.uvarint(), r.string()
 		key := locks.Key{All: true}
 		if db != allKeys {
 			key = locks.Key{DB: uint8(db), Name: name}
@@ -94,17 +94,17 @@ func ReadPromise(id changelog.Saga, about []byte) (*Promise, error) {
 		p.Locks[shard] = append(p.Locks[shard], key)
 	}
 	if r.bad {
-		return nil, errAbout
+		return nil, errBadMetadata
 	}
 	return p, nil
 }
 
-type aboutReader struct {
+type metadataReader struct {
 	rest []byte
 	bad  bool
 }
 
-func (r *aboutReader) number() uint64 {
+func (r *metadataReader) uvarint() uint64 {
 	n, used := binary.Uvarint(r.rest)
 	if used <= 0 {
 		r.rest, r.bad = nil, true
@@ -114,8 +114,8 @@ func (r *aboutReader) number() uint64 {
 	return n
 }
 
-func (r *aboutReader) text() string {
-	n := r.number()
+func (r *metadataReader) string() string {
+	n := r.uvarint()
 	if n > uint64(len(r.rest)) {
 		r.rest, r.bad = nil, true
 		return ""

@@ -10,47 +10,47 @@ import (
 
 // Eras is how a coordinators' process counts time. Its methods may be called from any goroutine.
 type Eras struct {
-	now    atomic.Uint32
-	ending [2]atomic.Int64 // sagas by the parity of the era in which they began to end
+	current atomic.Uint32
+	ending  [2]atomic.Int64 // sagas by the parity of the era in which they began to end
 
-	owing atomic.Bool // there are debts
-	mu    sync.Mutex
-	debts map[debt]int // how many sagas have each
+	hasHolds atomic.Bool // there are debts
+	mu       sync.Mutex
+	holds    map[eraHold]int // how many sagas have each
 }
 
 // debt is an order to keep an outcome of an era, which a process has not answered yet.
-type debt struct {
+type eraHold struct {
 	to  directory.IncarnationID
 	era uint32
 }
 
 // Owe notes that a process is out of reach and must not forget the outcome of a saga of this era. Eras go on for all other
 // processes, so that these need not remember more and more. Pay must follow, once it has heard so.
-func (e *Eras) Owe(to directory.IncarnationID, era uint32) { e.count(debt{to, era}, 1) }
+func (e *Eras) Hold(to directory.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, 1) }
 
 // Pay ends what Owe has begun.
-func (e *Eras) Pay(to directory.IncarnationID, era uint32) { e.count(debt{to, era}, -1) }
+func (e *Eras) Release(to directory.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, -1) }
 
-func (e *Eras) count(d debt, more int) {
+func (e *Eras) adjustHold(d eraHold, delta int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.debts == nil {
-		e.debts = map[debt]int{}
+	if e.holds == nil {
+		e.holds = map[eraHold]int{}
 	}
-	if e.debts[d] += more; e.debts[d] == 0 {
-		delete(e.debts, d)
+	if e.holds[d] += delta; e.holds[d] == 0 {
+		delete(e.holds, d)
 	}
-	e.owing.Store(len(e.debts) > 0)
+	e.hasHolds.Store(len(e.holds) > 0)
 }
 
 // Early tells whether an order of this era must not go to a process yet, as it would make that forget too much.
-func (e *Eras) Early(to directory.IncarnationID, era uint32) bool {
-	if !e.owing.Load() {
+func (e *Eras) MustWithhold(to directory.IncarnationID, era uint32) bool {
+	if !e.hasHolds.Load() {
 		return false
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for d := range e.debts { // the order has no effect
+	for d := range e.holds { // the order has no effect
 		if d.to == to && d.era+1 < era {
 			return true
 		}
@@ -59,14 +59,14 @@ func (e *Eras) Early(to directory.IncarnationID, era uint32) bool {
 }
 
 // Now returns the era.
-func (e *Eras) Now() uint32 { return e.now.Load() }
+func (e *Eras) Current() uint32 { return e.current.Load() }
 
 // Enter notes that a saga begins to end, and returns the era in which it does.
 func (e *Eras) Enter() uint32 {
 	for {
-		now := e.now.Load()
+		now := e.current.Load()
 		e.ending[now&1].Add(1)
-		if e.now.Load() == now {
+		if e.current.Load() == now {
 			return now
 		}
 		e.ending[now&1].Add(-1)
@@ -78,26 +78,26 @@ func (e *Eras) Leave(era uint32) { e.ending[era&1].Add(-1) }
 
 // Tick begins the next era, if nothing is left of the one before this.
 func (e *Eras) Tick() {
-	if now := e.now.Load(); e.ending[(now+1)&1].Load() == 0 {
-		e.now.Store(now + 1)
+	if now := e.current.Load(); e.ending[(now+1)&1].Load() == 0 {
+		e.current.Store(now + 1)
 	}
 }
 
 // era is what participants know of the eras of one process.
-type era struct {
-	now   uint32
-	ended []*participant // that are remembered, about in the order of their eras
+type eraState struct {
+	current uint32
+	ended   []*participant // that are remembered, about in the order of their eras
 }
 
 // late tells whether an order is older than what is still remembered.
-func (e *era) late(o *engine.SagaRequest) bool { return o.Era+1 < e.now }
+func (e *eraState) isStale(o *engine.SagaRequest) bool { return o.Era+1 < e.current }
 
 // hear takes the era of an order, and forgets what ended two before.
-func (e *era) hear(s *stripe, now uint32) {
-	if now <= e.now {
+func (e *eraState) advance(s *stripe, now uint32) {
+	if now <= e.current {
 		return
 	}
-	e.now = now
+	e.current = now
 	n := 0
 	for n < len(e.ended) && e.ended[n].era+1 < now {
 		p := e.ended[n]
@@ -111,32 +111,32 @@ func (e *era) hear(s *stripe, now uint32) {
 }
 
 // list adds a participant that has ended to those that are to be forgotten.
-func (e *era) list(p *participant) {
+func (e *eraState) addEnded(p *participant) {
 	if !p.listed {
 		p.listed = true
 		e.ended = append(e.ended, p)
 	}
 }
 
-var spare = sync.Pool{New: func() any { return &participant{} }}
+var participantPool = sync.Pool{New: func() any { return &participant{} }}
 
 func newParticipant(o *engine.SagaRequest) *participant {
-	p := spare.Get().(*participant)
-	p.saga, p.attempt, p.heard = o.Saga, o.Attempt, o.Now
+	p := participantPool.Get().(*participant)
+	p.saga, p.attempt, p.lastContact = o.Saga, o.Attempt, o.Now
 	return p
 }
 
 // keptReplies bounds the memory for replies, and that for locks, that a participant keeps for the next saga.
-const keptReplies = 16 << 10
+const maxPooledBytes = 16 << 10
 
 // retire gives back the memory of a participant that has been forgotten, unless its era or its shards still name it.
-func (p *participant) retire() {
-	if max(cap(p.response.Out), cap(p.locks)) > keptReplies || p.listed || p.ending.Load() {
+func (p *participant) recycle() {
+	if max(cap(p.response.Out), cap(p.locks)) > maxPooledBytes || p.listed || p.ending.Load() {
 		return
 	}
 	*p = participant{
 		response: engine.SagaResponse{Out: p.response.Out[:0], Ends: p.response.Ends[:0]}, branches: p.branches[:0],
-		round: round{marks: p.marks[:0]}, vote: vote{undecided: p.undecided[:0]}, record: record{locks: p.locks[:0]},
+		round: round{offsets: p.offsets[:0]}, vote: vote{undecided: p.undecided[:0]}, logState: logState{locks: p.locks[:0]},
 	}
-	spare.Put(p)
+	participantPool.Put(p)
 }

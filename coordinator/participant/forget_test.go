@@ -15,12 +15,12 @@ func TestOutcomeOutlastsTheReturn(t *testing.T) {
 	n.run(2, 1, 1, true, 4)
 	n.end(1, engine.RequestCommit, 1)
 	two := n.restart(2)
-	n.nodes[two].Sleep()
+	n.nodes[two].Suspend()
 	n.standing[coordinator], n.standing[two], n.missing = Gone, Down, true
-	n.tick(keptAfter - 2*remindAfter)
+	n.tick(outcomeRetention - 2*reminderInterval)
 	n.standing[two], n.missing = Up, false
-	n.tick(2 * remindAfter) // its shards are still to come
-	n.nodes[two].Wake()
+	n.tick(2 * reminderInterval) // its shards are still to come
+	n.nodes[two].Resume()
 	n.ticks()
 	n.did(1, "run 3", "commit 3")
 	n.did(two, "commit 4")
@@ -31,19 +31,19 @@ func TestOutcomeOutlastsTheReturn(t *testing.T) {
 func TestNoRefusalWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	for _, m := range n.nodes {
-		m.process = func(engine.SagaID) directory.IncarnationID { return 1 }
+		m.coordinatorOf = func(engine.SagaID) directory.IncarnationID { return 1 }
 	}
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.nodes[1].holds[3] = true
 	n.run(1, 1, 2, false)
-	n.standing[2] = Away // the answer is lost
-	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: 7, Attempt: 1, From: 2, Now: n.now})
+	n.standing[2] = Unreachable // the answer is lost
+	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: 7, Attempt: 1, From: 2, Now: n.now})
 	n.standing[1], n.standing[2] = Down, Up
-	n.now += resolveAfter
+	n.now += resolveInterval
 	n.nodes[2].Tick(n.now)
 	n.did(2, "run 4", "commit 4")
-	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1})
+	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1})
 	n.now += coordinatorTimeout
 	n.nodes[1].Tick(n.now) // nor does it abort by itself
 	n.did(1, "run 3", "run 3")

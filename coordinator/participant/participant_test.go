@@ -18,7 +18,7 @@ type net struct {
 	t        *testing.T
 	now      int64
 	nodes    map[directory.IncarnationID]*node
-	standing map[directory.IncarnationID]Standing
+	standing map[directory.IncarnationID]Status
 	heirs    map[directory.IncarnationID]directory.IncarnationID // of processes that have ended
 	missing  bool
 }
@@ -39,7 +39,7 @@ type node struct {
 const coordinator = 9
 
 func newNet(t *testing.T) *net {
-	n := &net{t: t, now: 1_000_000, nodes: map[directory.IncarnationID]*node{}, standing: map[directory.IncarnationID]Standing{}, heirs: map[directory.IncarnationID]directory.IncarnationID{}}
+	n := &net{t: t, now: 1_000_000, nodes: map[directory.IncarnationID]*node{}, standing: map[directory.IncarnationID]Status{}, heirs: map[directory.IncarnationID]directory.IncarnationID{}}
 	for _, p := range []directory.IncarnationID{1, 2} {
 		m := &node{net: n, self: p, holds: map[int]bool{}}
 		m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
@@ -71,27 +71,27 @@ func answer(t *engine.Task) {
 	t.Ends, t.Result, t.Wrote = append(t.Ends, len(t.Out)), engine.Ran, true
 }
 
-func (n *node) Tell(a *engine.SagaResponse) { n.told = append(n.told, text(a)) }
+func (n *node) SendResponse(a *engine.SagaResponse) { n.told = append(n.told, text(a)) }
 
-func (n *node) Ask(to directory.IncarnationID, o *engine.SagaRequest) {
+func (n *node) SendQuery(to directory.IncarnationID, o *engine.SagaRequest) {
 	o.Now = n.net.now
-	heir, standing := n.Heir(to)
-	if standing != Up {
+	successor, status := n.Successor(to)
+	if status != Up {
 		n.cut = append(n.cut, o)
 		return
 	}
-	n.net.nodes[heir].Take(o)
+	n.net.nodes[successor].Handle(o)
 }
 
-func (n *node) Standing(p directory.IncarnationID) Standing { return n.net.standing[p] }
-func (n *node) Missing() bool                               { return n.net.missing }
-func (n *node) Log() *changelog.Log                         { return n.log }
+func (n *node) Status(p directory.IncarnationID) Status { return n.net.standing[p] }
+func (n *node) AnyMemberMissing() bool                  { return n.net.missing }
+func (n *node) Log() *changelog.Log                     { return n.log }
 
-func (n *node) Heir(p directory.IncarnationID) (directory.IncarnationID, Standing) {
-	if heir := n.net.heirs[p]; heir != 0 {
-		p = heir
+func (n *node) Successor(p directory.IncarnationID) (directory.IncarnationID, Status) {
+	if successor := n.net.heirs[p]; successor != 0 {
+		p = successor
 	}
-	return p, n.Standing(p)
+	return p, n.Status(p)
 }
 
 func text(a *engine.SagaResponse) string {
@@ -121,16 +121,16 @@ func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prep
 	for _, s := range shards {
 		o.Work = append(o.Work, engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
 	}
-	return text(n.nodes[at].Take(o))
+	return text(n.nodes[at].Handle(o))
 }
 
 func (n *net) end(at directory.IncarnationID, kind engine.RequestKind, attempt uint64) string {
-	return text(n.nodes[at].Take(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
+	return text(n.nodes[at].Handle(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
 }
 
 func (n *net) tick(ms int64) {
-	for ; ms > longestTick; ms -= longestTick {
-		n.tick(longestTick)
+	for ; ms > maxTickGap; ms -= maxTickGap {
+		n.tick(maxTickGap)
 	}
 	n.now += ms
 	for _, p := range slices.Sorted(maps.Keys(n.nodes)) {
@@ -189,13 +189,13 @@ func TestAbortOvertakes(t *testing.T) {
 
 // All are prepared, and nobody hears from the coordinator: they commit.
 func TestPreparedCommitWithoutCoordinator(t *testing.T) {
-	for _, standing := range []Standing{Away, Down, Gone} {
+	for _, status := range []Status{Unreachable, Down, Gone} {
 		n := newNet(t)
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4)
-		n.standing[coordinator] = standing
-		n.tick(resolveAfter)
-		n.tick(resolveAfter)
+		n.standing[coordinator] = status
+		n.tick(resolveInterval)
+		n.tick(resolveInterval)
 		n.did(1, "run 3", "commit 3")
 		n.did(2, "run 4", "commit 4")
 		n.standing[coordinator] = Up // it was only away, and has given up
@@ -208,9 +208,9 @@ func TestOneIsNotPrepared(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, false, 4)
-	n.standing[coordinator] = Away
-	n.tick(resolveAfter)
-	n.tick(resolveAfter)
+	n.standing[coordinator] = Unreachable
+	n.tick(resolveInterval)
+	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
 	n.did(2, "run 4", "abort 4")
 	n.expect("to prepare", n.run(2, 1, 2, true), "aborted")
@@ -222,14 +222,14 @@ func TestYesBinds(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator], n.standing[2] = Away, Away
-	n.now += resolveAfter
+	n.standing[coordinator], n.standing[2] = Unreachable, Unreachable
+	n.now += resolveInterval
 	n.nodes[1].Tick(n.now) // it asks 2 in vain
 	n.standing[coordinator] = Up
 	n.expect("abort", n.end(1, engine.RequestAbort, 1), "")
 	n.standing[2] = Up
 	n.expect("abort elsewhere", n.end(2, engine.RequestAbort, 1), "aborted")
-	n.tick(resolveAfter)
+	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
 }
 
@@ -239,12 +239,12 @@ func TestYesBindsWhileAsked(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator] = Away
-	n.now += resolveAfter
+	n.standing[coordinator] = Unreachable
+	n.now += resolveInterval
 	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
 	n.nodes[1].holds[3] = true
 	n.run(1, 1, 2, false)
-	n.tick(resolveAfter)
+	n.tick(resolveInterval)
 	n.did(1, "run 3", "commit 3")
 	n.did(2, "run 4", "commit 4")
 }
@@ -253,14 +253,14 @@ func TestYesBindsWhileAsked(t *testing.T) {
 func TestOneKnowsTheOutcome(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []directory.IncarnationID{1, 2} {
-		n.nodes[p].Take(&engine.SagaRequest{
+		n.nodes[p].Handle(&engine.SagaRequest{
 			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
 			Work: []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
 	n.end(2, engine.RequestCommit, 1)
-	n.standing[coordinator] = Away
-	n.tick(resolveAfter)
+	n.standing[coordinator] = Unreachable
+	n.tick(resolveInterval)
 	n.did(1, "run 3", "commit 3")
 }
 
@@ -270,8 +270,8 @@ func TestGoneIsForgotten(t *testing.T) {
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
 	n.standing[coordinator] = Gone
-	n.tick(keptAfter)
-	n.tick(keptAfter)
+	n.tick(outcomeRetention)
+	n.tick(outcomeRetention)
 	if s := n.nodes[1].stripe(7); len(s.live) > 0 || len(s.eras) > 0 {
 		t.Errorf("%d participants and %d eras are left", len(s.live), len(s.eras))
 	}
@@ -282,7 +282,7 @@ func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	if !n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
+	if !n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
 		t.Error("it does not say that it keeps the outcome")
 	}
 	n.end(1, engine.RequestCommit, 1) // the order from before, which comes late
@@ -292,13 +292,13 @@ func TestEras(t *testing.T) {
 		for n.nodes[1].stripe(id) != n.nodes[1].stripe(7) {
 			id++
 		}
-		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
-		n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true}})
+		n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
+		n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true}})
 	}
 	if other(2); live() != 1 {
 		t.Fatal("an outcome that was to be kept is forgotten")
 	}
-	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true}})
+	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true}})
 	if other(3); live() != 1 {
 		t.Fatal("it is forgotten after one era")
 	}
@@ -312,15 +312,15 @@ func TestEras(t *testing.T) {
 // those was lost. That vote may have been a No, after which the coordinator's node has aborted.
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
-	n.nodes[1].Take(&engine.SagaRequest{
+	n.nodes[1].Handle(&engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.standing[coordinator], n.standing[2] = Down, Down
-	n.tick(resolveAfter)
+	n.tick(resolveInterval)
 	n.standing[2] = Gone
-	n.tick(resolveAfter)
-	n.tick(resolveAfter)
-	n.nodes[1].Take(&engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: 7, Attempt: 1, From: coordinator})
+	n.tick(resolveInterval)
+	n.tick(resolveInterval)
+	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: 7, Attempt: 1, From: coordinator})
 	n.did(1, "run 3", "abort 3")
 }

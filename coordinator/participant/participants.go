@@ -20,61 +20,61 @@ type Host interface {
 	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
-	Tell(a *engine.SagaResponse)
+	SendResponse(a *engine.SagaResponse)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
-	Ask(to directory.IncarnationID, o *engine.SagaRequest)
+	SendQuery(to directory.IncarnationID, o *engine.SagaRequest)
 	// Standing tells what is known of a process.
-	Standing(p directory.IncarnationID) Standing
+	Status(p directory.IncarnationID) Status
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
 	// has taken that over, or a later one of its member, which has p's data from its disk.
-	Heir(p directory.IncarnationID) (directory.IncarnationID, Standing)
+	Successor(p directory.IncarnationID) (directory.IncarnationID, Status)
 	// Missing reports whether a member is down or unreachable. It may ask for an outcome later even if it has no disk,
 	// because its process may be alive.
-	Missing() bool
+	AnyMemberMissing() bool
 	// Log keeps what participants have promised; nil: that ends with the process.
 	Log() *changelog.Log
 }
 
 // Standing is what is known of a process.
-type Standing uint8
+type Status uint8
 
 const (
-	Up   Standing = iota
-	Away          // it does not answer this node just now
-	Cut           // it has not for seconds, and is not down: it may do anything that one does that is up
-	Down          // its lease has run out; it may come back with all that it has
-	Gone          // for good, with all that it had in memory
+	Up          Status = iota
+	Unreachable        // it does not answer this node just now
+	Partitioned        // it has not for seconds, and is not down: it may do anything that one does that is up
+	Down               // its lease has run out; it may come back with all that it has
+	Gone               // for good, with all that it had in memory
 )
 
 // Participants are those of a node. They may be used from any goroutine.
 type Participants struct {
-	host Host
-	of   directory.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
-	done func(*engine.Task)
+	host        Host
+	incarnation directory.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
+	onTaskDone  func(*engine.Task)
 	// process returns the number of the process that coordinates a saga.
-	process func(engine.SagaID) directory.IncarnationID
-	asleep  atomic.Bool // see Sleep
-	stripes [stripes]stripe
+	coordinatorOf func(engine.SagaID) directory.IncarnationID
+	suspended     atomic.Bool // see Sleep
+	stripes       [numStripes]stripe
 }
 
 // stripes keep event loops out of each other's way.
-const stripes = 16
+const numStripes = 16
 
 type stripe struct {
 	mu   sync.Mutex
 	live map[engine.SagaID]*participant
-	eras map[directory.IncarnationID]*era
+	eras map[directory.IncarnationID]*eraState
 	now  int64 // of the last Tick
 	recoveredOutcomes
 }
 
 // New returns the participants of a node; of is 0. Or it returns those of a process of another node, of, that has
 // ended and whose promises this one has taken over. Then host.Self is of.
-func New(host Host, of directory.IncarnationID, process func(engine.SagaID) directory.IncarnationID) *Participants {
-	n := &Participants{host: host, of: of, process: process}
-	n.done = n.finished
+func New(host Host, incarnation directory.IncarnationID, coordinatorOf func(engine.SagaID) directory.IncarnationID) *Participants {
+	n := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
+	n.onTaskDone = n.taskDone
 	for i := range n.stripes {
-		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[directory.IncarnationID]*era{}
+		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[directory.IncarnationID]*eraState{}
 	}
 	return n
 }
@@ -86,8 +86,8 @@ func (n *Participants) stripe(id engine.SagaID) *stripe {
 
 // Take carries out an order. It returns the answer if that is known at once, which is valid
 // until the coordinator's next order to this participant. Else it is told later, if there is any.
-func (n *Participants) Take(o *engine.SagaRequest) *engine.SagaResponse {
-	if n.asleep.Load() {
+func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
+	if n.suspended.Load() {
 		return nil
 	}
 	s := n.stripe(o.Saga)
@@ -105,13 +105,13 @@ func (n *Participants) Take(o *engine.SagaRequest) *engine.SagaResponse {
 	case engine.RequestResolve:
 		s.mu.Lock()
 		if p := s.live[o.Saga]; p != nil && p.attempt == o.Attempt {
-			p.alone = true
+			p.coordinatorFailed = true
 		}
 		s.mu.Unlock()
 	case engine.RequestQueryVote:
 		n.handleVoteRequest(s, o)
 	case engine.RequestVoteYes, engine.RequestVoteNo:
-		n.voted(s, o)
+		n.handleVote(s, o)
 	case engine.RequestDecline:
 		for i := range o.Work {
 			n.host.Do(&engine.Task{Kind: engine.TaskAbort, Saga: o.Saga, Now: o.Now, Work: engine.Work{Shard: o.Work[i].Shard}})
@@ -123,17 +123,17 @@ func (n *Participants) Take(o *engine.SagaRequest) *engine.SagaResponse {
 // run begins a round, or answers again if it is over.
 func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
-	era := s.era(n.process(o.Saga))
-	era.hear(s, o.Era) // first, as that may forget this saga's last attempt
+	era := s.era(n.coordinatorOf(o.Saga))
+	era.advance(s, o.Era) // first, as that may forget this saga's last attempt
 	p := s.live[o.Saga]
-	if era.late(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.inside) {
+	if era.isStale(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.dispatching) {
 		s.mu.Unlock()
 		return nil
 	}
-	var before *participant
+	var previous *participant
 	if p != nil && p.attempt < o.Attempt {
 		if !p.ended() {
-			before = p
+			previous = p
 		}
 		p = nil
 	}
@@ -146,24 +146,24 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaRespons
 		p.logged = n.host.Log() != nil
 		s.live[o.Saga] = p
 	}
-	if p.state != ran || p.number+1 != o.Round || p.bound { // bound: the others decide, not who goes on
+	if p.state != idle || p.number+1 != o.Round || p.votedYes { // bound: the others decide, not who goes on
 		defer s.mu.Unlock()
-		return p.repeat(o)
+		return p.respondToDuplicate(o)
 	}
-	work := p.begin(o)
+	work := p.beginRound(o)
 	p.response.From = n.host.Self() // The answer must not be written after the lock is released, because Tick copies it.
 	if p.logged {
-		p.add(o.Work)
+		p.addLocks(o.Work)
 	}
 	s.mu.Unlock()
-	if before != nil {
-		n.end(before, engine.TaskRetry, o.Now)
+	if previous != nil {
+		n.endBranches(previous, engine.TaskRetry, o.Now)
 	}
-	return n.handOut(s, p, o, work)
+	return n.dispatch(s, p, o, work)
 }
 
 // handOut gives each shard its task.
-func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.SagaResponse {
+func (n *Participants) dispatch(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.SagaResponse {
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
@@ -172,8 +172,8 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest,
 		w, t := &work[i], &p.task
 		*t = engine.Task{
 			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
-			First: o.Round == 1 || !p.has(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly, DiscardReplies: o.DiscardReplies,
-			Limits: o.Limits, Done: n.done,
+			First: o.Round == 1 || !p.hasBranch(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly, DiscardReplies: o.DiscardReplies,
+			Limits: o.Limits, Done: n.onTaskDone,
 			Outcome: engine.Outcome{Out: p.response.Out, Ends: p.response.Ends, Budget: p.budget},
 		}
 		if t.First {
@@ -186,46 +186,46 @@ func (n *Participants) handOut(s *stripe, p *participant, o *engine.SagaRequest,
 	}
 	p.task = engine.Task{}
 	s.mu.Lock()
-	p.inside = false
+	p.dispatching = false
 	p.pending -= ended
-	if p.doomed {
+	if p.abortRequested {
 		s.finish(n, p, aborted, true)
 		s.mu.Unlock()
-		n.end(p, engine.TaskAbort, o.Now)
+		n.endBranches(p, engine.TaskAbort, o.Now)
 		return p.outcome()
 	}
 	defer s.mu.Unlock()
 	if p.pending > 0 {
 		return nil
 	}
-	return n.complete(p)
+	return n.completeRound(p)
 }
 
 // complete ends a round, and returns the answer. It leaves the node once the log is safe, which says
 // that p is prepared.
-func (n *Participants) complete(p *participant) *engine.SagaResponse {
-	a := p.complete()
-	if p.logged && p.prepared && !p.made && a.Kind == engine.ResponseRan {
-		n.host.Log().Prepare(n.id(p), p.about())
-		p.made = true
+func (n *Participants) completeRound(p *participant) *engine.SagaResponse {
+	a := p.completeRound()
+	if p.logged && p.prepared && !p.prepareLogged && a.Kind == engine.ResponseRan {
+		n.host.Log().Prepare(n.logID(p), p.prepareMetadata())
+		p.prepareLogged = true
 	}
 	return a
 }
 
 // conclude has the log say how a participant has ended, before anybody hears of it.
-func (n *Participants) conclude(p *participant, commit bool) {
-	if log := n.host.Log(); log != nil && (p.made || p.wrote && commit) {
-		p.made, p.wrote = false, false
-		log.Decide(n.id(p), commit)
+func (n *Participants) logOutcome(p *participant, commit bool) {
+	if log := n.host.Log(); log != nil && (p.prepareLogged || p.wrote && commit) {
+		p.prepareLogged, p.wrote = false, false
+		log.Decide(n.logID(p), commit)
 	}
 }
 
-func (p *participant) has(shard int) bool {
+func (p *participant) hasBranch(shard int) bool {
 	return slices.ContainsFunc(p.branches, func(w engine.Work) bool { return w.Shard == shard })
 }
 
 // finished takes a task that had to wait, while its shard runs.
-func (n *Participants) finished(t *engine.Task) {
+func (n *Participants) taskDone(t *engine.Task) {
 	s := n.stripe(t.Saga)
 	s.mu.Lock()
 	p := s.live[t.Saga]
@@ -233,20 +233,20 @@ func (n *Participants) finished(t *engine.Task) {
 		s.mu.Unlock()
 		return
 	}
-	p.late = append(p.late, t)
-	if p.pending--; p.pending > 0 || p.inside {
+	p.delayed = append(p.delayed, t)
+	if p.pending--; p.pending > 0 || p.dispatching {
 		s.mu.Unlock()
 		return
 	}
-	a := n.complete(p).Clone()
+	a := n.completeRound(p).Clone()
 	s.mu.Unlock()
-	n.host.Tell(a)
+	n.host.SendResponse(a)
 }
 
 // commit makes the attempt's changes final.
 func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
-	s.era(n.process(o.Saga)).hear(s, o.Era)
+	s.era(n.coordinatorOf(o.Saga)).advance(s, o.Era)
 	p, kept := s.find(o), o.RetainOutcome
 	switch {
 	case p == nil || p.attempt != o.Attempt: // it was lost with the process before this one
@@ -254,7 +254,7 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 		if o.RetainOutcome {
 			p.pinned = true
 		} else if o.NoResponse { // the saga has ended everywhere; another order may be older than one that said Keep
-			s.know(n, p, o.Era)
+			s.unpin(n, p, o.Era)
 		}
 		kept = p.pinned
 	case p.state == running:
@@ -263,14 +263,14 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 	case o.NoResponse && !p.prepared:
 		delete(s.live, o.Saga) // nobody will ask how a saga has ended that has only read
 		s.mu.Unlock()
-		n.end(p, engine.TaskCommit, o.Now)
-		p.retire()
+		n.endBranches(p, engine.TaskCommit, o.Now)
+		p.recycle()
 		return nil
 	default:
 		p.era = o.Era
 		s.finish(n, p, committed, o.RetainOutcome)
 		s.mu.Unlock()
-		n.end(p, engine.TaskCommit, o.Now)
+		n.endBranches(p, engine.TaskCommit, o.Now)
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
@@ -284,37 +284,37 @@ func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaRespo
 		how = engine.TaskRetry
 	}
 	s.mu.Lock()
-	s.era(n.process(o.Saga)).hear(s, o.Era)
+	s.era(n.coordinatorOf(o.Saga)).advance(s, o.Era)
 	p := s.find(o)
 	switch {
 	case p != nil && p.attempt == o.Attempt && p.ended():
 		if p.state == aborted { // else the coordinator does not know before it says so
-			s.know(n, p, o.Era)
+			s.unpin(n, p, o.Era)
 		}
 		defer s.mu.Unlock()
 		return p.outcome()
-	case p != nil && p.attempt == o.Attempt && p.bound:
+	case p != nil && p.attempt == o.Attempt && p.votedYes:
 		s.mu.Unlock()
 		return nil
-	case p != nil && p.attempt <= o.Attempt && p.inside:
-		p.doomed = true
+	case p != nil && p.attempt <= o.Attempt && p.dispatching:
+		p.abortRequested = true
 		s.mu.Unlock()
 		return nil
 	case p != nil && p.attempt > o.Attempt:
 		s.mu.Unlock()
 		return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
 	}
-	before := s.refuse(n, o, false)
+	previous := s.refuse(n, o, false)
 	s.mu.Unlock()
-	if before != nil {
-		n.end(before, how, o.Now)
+	if previous != nil {
+		n.endBranches(previous, how, o.Now)
 	}
 	return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
 }
 
 // end ends the branches of a participant.
-func (n *Participants) end(p *participant, how engine.TaskKind, now int64) {
-	n.conclude(p, how == engine.TaskCommit)
+func (n *Participants) endBranches(p *participant, how engine.TaskKind, now int64) {
+	n.logOutcome(p, how == engine.TaskCommit)
 	t, prefetched := &p.task, 0
 	for i := range p.branches {
 		if i == prefetched {
@@ -331,16 +331,16 @@ func (n *Participants) end(p *participant, how engine.TaskKind, now int64) {
 func (n *Participants) Live() int { return n.count(func(p *participant) bool { return !p.ended() }) }
 
 // Unlogged tells whether a participant has not ended that began when there was no log.
-func (n *Participants) Unlogged() bool {
+func (n *Participants) HasUnlogged() bool {
 	return n.count(func(p *participant) bool { return !p.ended() && !p.logged }) > 0
 }
 
-func (n *Participants) count(is func(*participant) bool) (count int) {
+func (n *Participants) count(match func(*participant) bool) (count int) {
 	for i := range n.stripes {
 		s := &n.stripes[i]
 		s.mu.Lock()
 		for _, p := range s.live {
-			if is(p) {
+			if match(p) {
 				count++
 			}
 		}

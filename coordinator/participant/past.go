@@ -10,25 +10,25 @@ import (
 
 // past is what the node's log says of an earlier process.
 type recoveredOutcomes struct {
-	committed map[engine.SagaID]uint64 // attempts that others may still ask for
-	all       int64                    // since when no member is missing that may ask
+	committed       map[engine.SagaID]uint64 // attempts that others may still ask for
+	allPresentSince int64                    // since when no member is missing that may ask
 }
 
 // Sleep makes all orders count as lost until Wake: participants of an earlier process are still to come.
-func (n *Participants) Sleep() { n.asleep.Store(true) }
+func (n *Participants) Suspend() { n.suspended.Store(true) }
 
 // Wake ends that.
-func (n *Participants) Wake() { n.asleep.Store(false) }
+func (n *Participants) Resume() { n.suspended.Store(false) }
 
 // Restore brings a participant back that was prepared when an earlier process of this node ended, and whose
 // outcome the log does not have. Its shards have its branches. It may have said yes to others, so it asks them for
 // the outcome. now is in Unix milliseconds.
-func (n *Participants) Restore(was *Promise, now int64) {
-	p := &participant{saga: was.Saga, attempt: was.Attempt, heard: now, vote: vote{
-		prepared: true, bound: true, undecided: slices.Clone(was.Participants),
+func (n *Participants) Restore(record *PrepareRecord, now int64) {
+	p := &participant{saga: record.Saga, attempt: record.Attempt, lastContact: now, vote: vote{
+		prepared: true, votedYes: true, undecided: slices.Clone(record.Participants),
 	}}
-	p.logged, p.made = true, true
-	for _, shard := range slices.Sorted(maps.Keys(was.Locks)) {
+	p.logged, p.prepareLogged = true, true
+	for _, shard := range slices.Sorted(maps.Keys(record.Locks)) {
 		p.branches = append(p.branches, engine.Work{Shard: shard})
 	}
 	s := n.stripe(p.saga)
@@ -38,14 +38,14 @@ func (n *Participants) Restore(was *Promise, now int64) {
 }
 
 // Remember takes a saga that an earlier process of this node has committed: others may ask for that.
-func (n *Participants) Remember(id changelog.Saga, now int64) {
+func (n *Participants) RestoreCommitted(id changelog.Saga, now int64) {
 	s := n.stripe(engine.SagaID(id.ID))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.committed == nil {
 		s.committed = map[engine.SagaID]uint64{}
 	}
-	s.committed[engine.SagaID(id.ID)], s.all = id.Attempt, now
+	s.committed[engine.SagaID(id.ID)], s.allPresentSince = id.Attempt, now
 }
 
 // Outcomes returns the sagas that have committed on this node and may still be asked for.
@@ -55,11 +55,11 @@ func (n *Participants) Outcomes() (all []changelog.Saga) {
 		s.mu.Lock()
 		for _, p := range s.live { // the order has no effect
 			if p.state == committed {
-				all = append(all, n.id(p))
+				all = append(all, n.logID(p))
 			}
 		}
 		for id, attempt := range s.committed {
-			all = append(all, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(n.of)})
+			all = append(all, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(n.incarnation)})
 		}
 		s.mu.Unlock()
 	}
@@ -81,10 +81,10 @@ func (s *stripe) find(o *engine.SagaRequest) *participant {
 }
 
 // fade forgets what an earlier process has committed, once nobody has been missing for long who may ask.
-func (s *stripe) fade(now int64) {
+func (s *stripe) expireRecovered(now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now-s.all >= keptAfter {
+	if now-s.allPresentSince >= outcomeRetention {
 		s.committed = nil
 	}
 }

@@ -28,13 +28,13 @@ func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
 	m := &node{net: n, self: next, holds: map[int]bool{}, log: changelog.New()}
 	m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
 	was.log.Flush()
-	prepared := map[changelog.Saga]*Promise{}
+	prepared := map[changelog.Saga]*PrepareRecord{}
 	if err := changelog.Each(was.disk, func(r *changelog.Record) (err error) {
 		switch r.Kind {
 		case changelog.Prepared:
-			prepared[r.Saga], err = ReadPromise(r.Saga, r.Metadata)
+			prepared[r.Saga], err = ParsePrepareRecord(r.Saga, r.Metadata)
 		case changelog.Committed:
-			m.Remember(r.Saga, n.now)
+			m.RestoreCommitted(r.Saga, n.now)
 			fallthrough
 		case changelog.Aborted:
 			delete(prepared, r.Saga)
@@ -47,8 +47,8 @@ func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
 		m.Restore(was, n.now)
 	}
 	delete(n.nodes, p)
-	for old, heir := range n.heirs {
-		if heir == p {
+	for old, successor := range n.heirs {
+		if successor == p {
 			n.heirs[old] = next
 		}
 	}
@@ -58,17 +58,17 @@ func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
 
 func (n *net) ticks() {
 	for range 4 {
-		n.tick(resolveAfter)
+		n.tick(resolveInterval)
 	}
 }
 
 // Both were prepared, and their processes end, one after the other or together, whatever the coordinator does.
 func TestPreparedSurvives(t *testing.T) {
-	for _, standing := range []Standing{Up, Away, Down, Gone} {
+	for _, status := range []Status{Up, Unreachable, Down, Gone} {
 		n := newNet(t).keep()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4, 5)
-		n.standing[coordinator] = standing
+		n.standing[coordinator] = status
 		one, two := n.restart(1), n.restart(2)
 		n.ticks()
 		n.did(one, "commit 3")
@@ -119,16 +119,16 @@ func TestOutcomeSurvives(t *testing.T) {
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.standing[coordinator], n.standing[2], n.missing = Gone, Down, true
 	one := n.restart(1)
-	n.tick(2 * keptAfter) // the other one takes long
-	n.tick(keptAfter)
+	n.tick(2 * outcomeRetention) // the other one takes long
+	n.tick(outcomeRetention)
 	n.expect("a late abort", n.end(one, engine.RequestAbort, 1), "committed")
 	two := n.restart(2)
 	n.missing = false
 	n.ticks()
 	n.did(one)
 	n.did(two, "commit 4")
-	n.tick(keptAfter)
-	n.tick(keptAfter)
+	n.tick(outcomeRetention)
+	n.tick(outcomeRetention)
 	for _, m := range n.nodes {
 		if s := m.stripe(7); len(s.live) > 0 || len(s.committed) > 0 {
 			t.Errorf("process %d remembers %d participants and %d outcomes", m.self, len(s.live), len(s.committed))
@@ -148,7 +148,7 @@ func TestOutcomeSurvivesTheClock(t *testing.T) {
 		}
 		two := n.restart(2)
 		n.tick(1)
-		n.now += 2 * keptAfter
+		n.now += 2 * outcomeRetention
 		n.ticks()
 		n.did(two, "commit 4")
 	}
@@ -159,8 +159,8 @@ func TestYesBindsTheHeir(t *testing.T) {
 	n := newNet(t).keep()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator] = Away
-	n.now += resolveAfter
+	n.standing[coordinator] = Unreachable
+	n.now += resolveInterval
 	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
 	n.standing[coordinator] = Up
 	one := n.restart(1)
@@ -175,12 +175,12 @@ func TestPromisesAreRead(t *testing.T) {
 	n.run(1, 1, 1, true, 3, 400)
 	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
-		p, err := ReadPromise(r.Saga, r.Metadata)
+		p, err := ParsePrepareRecord(r.Saga, r.Metadata)
 		if err != nil || !slices.Equal(p.Participants, []directory.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
 			t.Errorf("%+v, %v", p, err)
 		}
 		for i := range r.Metadata {
-			if _, err := ReadPromise(r.Saga, r.Metadata[:i]); err == nil && i != 4 && i != 4+8 { // before a lock
+			if _, err := ParsePrepareRecord(r.Saga, r.Metadata[:i]); err == nil && i != 4 && i != 4+8 { // before a lock
 				t.Errorf("%d of %d bytes are read", i, len(r.Metadata))
 			}
 		}
@@ -208,8 +208,8 @@ func TestNobodyWaitsForTheMissing(t *testing.T) {
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.standing[coordinator], n.standing[2] = Gone, Down
-	for range doubtAfter + 5 {
-		n.tick(resolveAfter)
+	for range pollsBeforeInDoubt + 5 {
+		n.tick(resolveInterval)
 	}
 	n.did(1, "run 3", "doubt 3")
 }

@@ -39,7 +39,7 @@ func TestOrderForgetsItsOwnLastAttempt(t *testing.T) {
 				for i := range engine.SagaID(sagas) {
 					o := engine.SagaRequest{Saga: (c+1)*sagas + (i+engine.SagaID(attempt)*37)%sagas, Attempt: uint64(attempt + 1), Round: 1, Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}}}
 					for _, o.Kind = range []engine.RequestKind{engine.RequestRun, engine.RequestAbort} {
-						n.Take(&o)
+						n.Handle(&o)
 					}
 				}
 			}
@@ -55,11 +55,11 @@ func TestListedIsNotUsedAgain(t *testing.T) {
 	at := n.nodes[1]
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	at.Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true}})
-	at.Take(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
-	n.tick(keptAfter)
+	at.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true}})
+	at.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
+	n.tick(outcomeRetention)
 	n.run(1, 2, 1, true, 3)
-	at.Take(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
+	at.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
 	if got := strings.Join(at.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
 		t.Errorf("the prepared saga was forgotten: %s", got)
 	}

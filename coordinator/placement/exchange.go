@@ -7,17 +7,17 @@ import (
 
 // exchange levels the load between nodes by exchanges of shards, which keep their numbers. Each exchange lowers the
 // sum of the squares of loads, so it ends. The bound keeps a plan from taking too long.
-func (p *planner) exchange(least int64) {
-	slack := max(least, p.total()/int64(len(p.nodes))/LoadSlack)
+func (p *planner) balanceSizes(minDiff int64) {
+	slack := max(minDiff, p.totalLoad()/int64(len(p.nodes))/LoadSlack)
 	for range p.shards {
-		if !p.relieve(slack) {
+		if !p.swapOnce(slack) {
 			return
 		}
 	}
 }
 
 // relieve makes one exchange, for the node with the highest load for which there is one.
-func (p *planner) relieve(slack int64) bool {
+func (p *planner) swapOnce(slack int64) bool {
 	order := slices.Clone(p.nodes)
 	slices.SortFunc(order, func(a, b *node) int {
 		return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.Number, b.Number))
@@ -27,7 +27,7 @@ func (p *planner) relieve(slack int64) bool {
 			if hi.load-lo.load <= slack {
 				break
 			}
-			if give, take, ok := p.pair(hi, lo, max(1, slack/4)); ok {
+			if give, take, ok := p.bestSwap(hi, lo, max(1, slack/4)); ok {
 				p.move(give, hi, lo, Load)
 				if take >= 0 {
 					p.move(take, lo, hi, Load)
@@ -41,9 +41,9 @@ func (p *planner) relieve(slack int64) bool {
 
 // pair finds the shard that hi gives to lo, and the one that it takes in return, so that their loads become as equal
 // as possible. The difference must fall by gain at least. If hi has one shard more it takes none: take is -1.
-func (p *planner) pair(hi, lo *node, gain int64) (give, take int, ok bool) {
+func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 	takes := p.byLoad(lo)
-	alone := len(hi.shards) == len(lo.shards)+1
+	oneWay := len(hi.shards) == len(lo.shards)+1
 	gap := hi.load - lo.load
 	best := gap - 2*gain
 	try := func(g, t int, shift int64) {
@@ -53,7 +53,7 @@ func (p *planner) pair(hi, lo *node, gain int64) (give, take int, ok bool) {
 	}
 	for _, g := range p.byLoad(hi) {
 		load := p.shards[g].Load
-		if alone {
+		if oneWay {
 			try(g, -1, load)
 		}
 		at, _ := slices.BinarySearchFunc(takes, load-gap/2, func(t int, want int64) int {

@@ -47,7 +47,7 @@ func (c *changing) step(self, other directory.MemberNumber) bool {
 	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
 		me.InSync[free] = at
-	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && Dispensable(&c.Topology, replica, ready):
+	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && CanDropReplica(&c.Topology, replica, ready):
 		me.InSync[slices.Index(me.InSync[:], at)] = directory.Replica{}
 	default:
 		return false

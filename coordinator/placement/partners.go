@@ -37,7 +37,7 @@ func Replicas(members []directory.Member, self directory.MemberNumber, count int
 //
 // With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
 // at once. So a partner stays until the ring has such a pair for all who rely on it.
-func Dispensable(d *directory.Topology, replica *directory.Member, ready bool) bool {
+func CanDropReplica(d *directory.Topology, replica *directory.Member, ready bool) bool {
 	me := d.LocalMember()
 	switch {
 	case d.ReplicationFactor <= 1:
@@ -45,16 +45,16 @@ func Dispensable(d *directory.Topology, replica *directory.Member, ready bool) b
 	case me == nil || !me.HasInSyncReplica(replica):
 		return ready
 	case !ready:
-		return inTheWay(d, me) == replica.Number
+		return replicaToEvict(d, me) == replica.Number
 	}
 	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
 		relies := m.Number == me.Number || m.State == directory.Up && m.HasInSyncReplica(me) && m.HasInSyncReplica(replica)
-		return relies && !paired(d, &m)
+		return relies && !hasChainedReplicas(d, &m)
 	})
 }
 
 // inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
-func inTheWay(d *directory.Topology, m *directory.Member) directory.MemberNumber {
+func replicaToEvict(d *directory.Topology, m *directory.Member) directory.MemberNumber {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], directory.Replica{}) || !slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
 		return 0
@@ -68,14 +68,14 @@ func inTheWay(d *directory.Topology, m *directory.Member) directory.MemberNumber
 }
 
 // paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
-func paired(d *directory.Topology, m *directory.Member) bool {
+func hasChainedReplicas(d *directory.Topology, m *directory.Member) bool {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	for _, n := range wanted {
-		heir := d.Member(n)
+		candidate := d.Member(n)
 		holds := func(n directory.MemberNumber) bool {
-			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) && heir.HasInSyncReplica(d.Member(n))
+			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) && candidate.HasInSyncReplica(d.Member(n))
 		}
-		if m.HasInSyncReplica(heir) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {
+		if m.HasInSyncReplica(candidate) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {
 			return true
 		}
 	}

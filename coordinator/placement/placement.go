@@ -27,7 +27,7 @@ type Shard struct {
 	// Load is its size, in any unit. 0: not known.
 	Load int64
 	// Work is how many commands it runs in a second.
-	Work int64
+	OpsPerSec int64
 	// Pinned: it is moving already, and must not be moved again.
 	Pinned bool
 }
@@ -58,17 +58,17 @@ func (r Reason) String() string {
 type Move struct {
 	Shard    int
 	From, To directory.MemberNumber
-	Why      Reason
+	Reason   Reason
 }
 
 // node is a member that may be given shards.
 type node struct {
 	Member
-	zone   *zone
-	shards []int
-	load   int64
-	work   int64 // only Relief counts it
-	quota  int
+	zone      *zone
+	shards    []int
+	load      int64
+	opsPerSec int64 // only Relief counts it
+	quota     int
 }
 
 type zone struct{ members, extras int }
@@ -85,20 +85,20 @@ type planner struct {
 // Plan returns the moves that are due, the most pressing first. Two moves in a row for Load may be an exchange. There
 // are none if no member is up. least is by how much the loads of two members must differ at least for a move, in the
 // unit of the shards' loads.
-func Plan(shards []Shard, members []Member, least int64) []Move {
+func Plan(shards []Shard, members []Member, minDiff int64) []Move {
 	p := newPlanner(shards, members)
 	if len(p.nodes) == 0 {
 		return nil
 	}
-	homeless := p.settle(members)
-	p.share(len(homeless))
-	for _, m := range homeless {
-		p.house(m)
+	unassigned := p.assignCurrent(members)
+	p.setQuotas(len(unassigned))
+	for _, m := range unassigned {
+		p.place(m)
 	}
-	p.even()
-	p.exchange(least)
+	p.balanceCounts()
+	p.balanceSizes(minDiff)
 	p.moves = slices.DeleteFunc(p.moves, func(m Move) bool { return m.From == m.To })
-	slices.SortStableFunc(p.moves, func(a, b Move) int { return cmp.Compare(a.Why, b.Why) })
+	slices.SortStableFunc(p.moves, func(a, b Move) int { return cmp.Compare(a.Reason, b.Reason) })
 	return p.moves
 }
 
@@ -106,14 +106,14 @@ func newPlanner(shards []Shard, members []Member) *planner {
 	p := &planner{shards: slices.Clone(shards), moved: map[int]int{}}
 	for i := range p.shards {
 		s := &p.shards[i]
-		s.Load, s.Work = min(max(s.Load, 0), maxLoad), min(max(s.Work, 0), maxLoad)
+		s.Load, s.OpsPerSec = min(max(s.Load, 0), maxLoad), min(max(s.OpsPerSec, 0), maxLoad)
 	}
-	p.admit(members)
+	p.addNodes(members)
 	return p
 }
 
 // admit makes the nodes.
-func (p *planner) admit(members []Member) {
+func (p *planner) addNodes(members []Member) {
 	zones := map[string]*zone{}
 	for _, m := range members {
 		if m.State != directory.Up {
@@ -132,7 +132,7 @@ func (p *planner) admit(members []Member) {
 
 // settle gives nodes the shards that they own. It returns the shards that need an owner, those with the highest load
 // first, so that the others fill the gaps.
-func (p *planner) settle(members []Member) (homeless []Move) {
+func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
 	states := map[directory.MemberNumber]directory.State{}
 	for _, m := range members {
 		states[m.Number] = m.State
@@ -144,16 +144,16 @@ func (p *planner) settle(members []Member) (homeless []Move) {
 			p.node(s.Primary).add(i, s.Load)
 		case known && (state == directory.Down || s.Pinned):
 		case known:
-			homeless = append(homeless, Move{Shard: i, From: s.Primary, Why: Evacuate})
+			unassigned = append(unassigned, Move{Shard: i, From: s.Primary, Reason: Evacuate})
 		default:
-			homeless = append(homeless, Move{Shard: i, From: s.Primary, Why: Orphan})
+			unassigned = append(unassigned, Move{Shard: i, From: s.Primary, Reason: Orphan})
 		}
 	}
-	slices.SortFunc(homeless, func(a, b Move) int {
-		return cmp.Or(cmp.Compare(a.Why, b.Why), cmp.Compare(p.shards[b.Shard].Load, p.shards[a.Shard].Load),
+	slices.SortFunc(unassigned, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(p.shards[b.Shard].Load, p.shards[a.Shard].Load),
 			cmp.Compare(a.Shard, b.Shard))
 	})
-	return homeless
+	return unassigned
 }
 
 func (p *planner) node(n directory.MemberNumber) *node {
@@ -174,8 +174,8 @@ func (n *node) drop(shard int, load int64) {
 
 // share sets the nodes' quotas. If the division leaves a remainder, nodes that already have more shards get it, so that
 // nothing moves for it; among equals, those in the zone that has the smallest part of it for its members.
-func (p *planner) share(homeless int) {
-	total := homeless
+func (p *planner) setQuotas(unassigned int) {
+	total := unassigned
 	for _, n := range p.nodes {
 		total += len(n.shards)
 	}
@@ -186,7 +186,7 @@ func (p *planner) share(homeless int) {
 	for range extras {
 		var best *node
 		for _, n := range p.nodes {
-			if n.quota == each && (best == nil || n.before(best, each)) {
+			if n.quota == each && (best == nil || n.precedes(best, each)) {
 				best = n
 			}
 		}
@@ -196,7 +196,7 @@ func (p *planner) share(homeless int) {
 }
 
 // before orders nodes for one shard beyond each.
-func (n *node) before(o *node, each int) bool {
+func (n *node) precedes(o *node, each int) bool {
 	if a, b := len(n.shards) > each, len(o.shards) > each; a != b {
 		return a
 	}
@@ -211,7 +211,7 @@ func (n *node) before(o *node, each int) bool {
 
 // house gives a shard that needs an owner to the node with the lowest load among
 // those below their quota.
-func (p *planner) house(m Move) {
+func (p *planner) place(m Move) {
 	var best *node
 	for _, n := range p.nodes {
 		if n.deficit() > 0 && (best == nil || n.load < best.load || n.load == best.load && n.deficit() > best.deficit()) {
@@ -233,43 +233,43 @@ func (p *planner) record(m Move) {
 	p.moves = append(p.moves, m)
 }
 
-func (p *planner) move(shard int, from, to *node, why Reason) {
+func (p *planner) move(shard int, from, to *node, reason Reason) {
 	load := p.shards[shard].Load
 	from.drop(shard, load)
 	to.add(shard, load)
-	p.record(Move{Shard: shard, From: from.Number, To: to.Number, Why: why})
+	p.record(Move{Shard: shard, From: from.Number, To: to.Number, Reason: reason})
 }
 
 // even moves shards from nodes above their quota to nodes below it, each time the shard whose load suits the taker
 // best.
-func (p *planner) even() {
-	mean := p.total() / int64(len(p.nodes))
+func (p *planner) balanceCounts() {
+	mean := p.totalLoad() / int64(len(p.nodes))
 	for {
 		var from, to *node
 		for _, n := range p.nodes {
-			if n.deficit() < 0 && p.free(n) && (from == nil || n.needier(from, -1)) {
+			if n.deficit() < 0 && p.hasMovableShard(n) && (from == nil || n.moreImbalanced(from, -1)) {
 				from = n
 			}
-			if n.deficit() > 0 && (to == nil || n.needier(to, 1)) {
+			if n.deficit() > 0 && (to == nil || n.moreImbalanced(to, 1)) {
 				to = n
 			}
 		}
 		if from == nil || to == nil {
 			return
 		}
-		p.move(p.nearest(from, (mean-to.load)/int64(to.deficit())), from, to, Even)
+		p.move(p.nearestShard(from, (mean-to.load)/int64(to.deficit())), from, to, Even)
 	}
 }
 
 // needier compares deficits, or surpluses if sign is -1; among equals the load.
-func (n *node) needier(o *node, sign int) bool {
+func (n *node) moreImbalanced(o *node, sign int) bool {
 	if a, b := sign*n.deficit(), sign*o.deficit(); a != b {
 		return a > b
 	}
 	return int64(sign)*n.load < int64(sign)*o.load
 }
 
-func (p *planner) total() (load int64) {
+func (p *planner) totalLoad() (load int64) {
 	for _, n := range p.nodes {
 		load += n.load
 	}
@@ -277,12 +277,12 @@ func (p *planner) total() (load int64) {
 }
 
 // free tells whether n has a shard that may be moved.
-func (p *planner) free(n *node) bool {
+func (p *planner) hasMovableShard(n *node) bool {
 	return slices.ContainsFunc(n.shards, func(i int) bool { return !p.shards[i].Pinned })
 }
 
 // nearest returns n's shard with the load nearest to this one; among equals the first.
-func (p *planner) nearest(n *node, load int64) int {
+func (p *planner) nearestShard(n *node, load int64) int {
 	best := -1
 	for _, i := range n.shards {
 		if p.shards[i].Pinned {

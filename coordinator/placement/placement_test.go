@@ -100,7 +100,7 @@ func TestPlan(t *testing.T) {
 	} {
 		var got []string
 		for _, m := range Plan(c.shards, c.members, 0) {
-			got = append(got, fmt.Sprintf("%d:%d>%d %s", m.Shard, m.From, m.To, m.Why))
+			got = append(got, fmt.Sprintf("%d:%d>%d %s", m.Shard, m.From, m.To, m.Reason))
 		}
 		if s := strings.Join(got, ", "); s != c.want {
 			t.Errorf("%s: %s\nwant %s", c.name, s, c.want)
@@ -150,8 +150,8 @@ func stateOf(members []Member, n directory.MemberNumber) (directory.State, bool)
 func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
-		least := slope(t)
-		moves := Plan(shards, members, least)
+		minDiff := slope(t)
+		moves := Plan(shards, members, minDiff)
 		if !someUp(members) {
 			if moves != nil {
 				t.Fatalf("moves to nobody: %v", moves)
@@ -163,7 +163,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 		rand.New(rand.NewPCG(seed, 1)).Shuffle(len(shuffled), func(i, j int) {
 			shuffled[i], shuffled[j] = shuffled[j], shuffled[i]
 		})
-		if again := Plan(shards, shuffled, least); !slices.Equal(again, moves) {
+		if again := Plan(shards, shuffled, minDiff); !slices.Equal(again, moves) {
 			t.Fatalf("%v, in another order %v", moves, again)
 		}
 		seen := map[int]bool{}
@@ -188,7 +188,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 				t.Fatalf("shard %d is left with %d", i, s.Primary)
 			}
 		}
-		if more := Plan(after, members, least); len(more) > 0 {
+		if more := Plan(after, members, minDiff); len(more) > 0 {
 			t.Fatalf("after the plan there is more to do: %v", more)
 		}
 	})
@@ -203,7 +203,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		shards = apply(shards, Plan(shards, members, 0))
 		due := func(moves []Move) (n int) {
 			for _, m := range moves {
-				if m.Why != Load {
+				if m.Reason != Load {
 					n++
 				}
 			}
@@ -259,13 +259,13 @@ func TestLoadIsLevelled(t *testing.T) {
 		for i := range members {
 			members[i].State = directory.Up
 		}
-		least := slope(t)
-		placed := apply(shards, Plan(shards, members, least))
+		minDiff := slope(t)
+		placed := apply(shards, Plan(shards, members, minDiff))
 		blind := slices.Clone(shards)
 		for i := range blind {
 			blind[i].Load = 0
 		}
-		unweighed := apply(shards, Plan(blind, members, least))
+		unweighed := apply(shards, Plan(blind, members, minDiff))
 		heaviest := int64(0)
 		for _, s := range shards {
 			heaviest = max(heaviest, s.Load)
@@ -274,7 +274,7 @@ func TestLoadIsLevelled(t *testing.T) {
 		for _, s := range shards {
 			total += s.Load
 		}
-		slack := max(least, total/int64(len(members))/LoadSlack)
+		slack := max(minDiff, total/int64(len(members))/LoadSlack)
 		with, without := spread(loads(placed), members), spread(loads(unweighed), members)
 		if with > max(without, heaviest)+slack {
 			t.Fatalf("loads are %d apart, %d without regard to them, the heaviest is %d", with, without, heaviest)
@@ -289,7 +289,7 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 	for i, load := range []int64{9, 9, 1, 1} {
 		shards[i].Load = load
 	}
-	if moves := Plan(shards, up("", ""), 15); len(moves) != 2 || moves[0].Why != Load {
+	if moves := Plan(shards, up("", ""), 15); len(moves) != 2 || moves[0].Reason != Load {
 		t.Fatalf("loads are 16 apart, 15 may be: %v", moves)
 	}
 	if moves := Plan(shards, up("", ""), 16); moves != nil {
@@ -304,10 +304,10 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 		for i := range shards {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load now"))
 		}
-		least := slope(t)
-		apart, moves := spread(loads(shards), members), Plan(shards, members, least)
-		if apart <= least && len(moves) > 0 {
-			t.Fatalf("loads are %d apart, %d may be: %v", apart, least, moves)
+		minDiff := slope(t)
+		apart, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
+		if apart <= minDiff && len(moves) > 0 {
+			t.Fatalf("loads are %d apart, %d may be: %v", apart, minDiff, moves)
 		}
 	})
 }

@@ -15,28 +15,28 @@ const (
 // Relief returns an exchange of two shards that takes commands from a busy member and gives them to the idlest one, or nil
 // if none helps. It is meant for a cluster in which Plan with leastLoad finds no moves, and keeps it so: otherwise the two
 // would undo each other's moves for ever. leastWork is by how many commands a second the members must differ at least.
-func Relief(shards []Shard, members []Member, leastLoad, leastWork int64) []Move {
+func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
 	p := newPlanner(shards, members)
-	if p.settle(members); len(p.nodes) < 2 {
+	if p.assignCurrent(members); len(p.nodes) < 2 {
 		return nil
 	}
 	total := int64(0)
 	for _, n := range p.nodes {
 		for _, i := range n.shards {
-			n.work += p.shards[i].Work
+			n.opsPerSec += p.shards[i].OpsPerSec
 		}
-		total += n.work
+		total += n.opsPerSec
 	}
-	slices.SortStableFunc(p.nodes, func(a, b *node) int { return cmp.Compare(b.work, a.work) })
-	idle, slack := p.nodes[len(p.nodes)-1], max(leastWork, total/int64(len(p.nodes))/LoadSlack)
+	slices.SortStableFunc(p.nodes, func(a, b *node) int { return cmp.Compare(b.opsPerSec, a.opsPerSec) })
+	idle, slack := p.nodes[len(p.nodes)-1], max(minOpsDiff, total/int64(len(p.nodes))/LoadSlack)
 	for _, busy := range p.nodes[:min(len(p.nodes), maxBusy)] {
-		if busy.work-idle.work <= slack {
+		if busy.opsPerSec-idle.opsPerSec <= slack {
 			break
 		}
-		for _, s := range p.swaps(busy, idle, max(1, slack/2)) {
+		for _, s := range p.candidateSwaps(busy, idle, max(1, slack/2)) {
 			after := slices.Clone(shards)
 			after[s.give].Primary, after[s.take].Primary = idle.Number, busy.Number
-			if len(Plan(after, members, leastLoad)) == 0 {
+			if len(Plan(after, members, minLoadDiff)) == 0 {
 				return []Move{{s.give, busy.Number, idle.Number, Busy}, {s.take, idle.Number, busy.Number, Busy}}
 			}
 		}
@@ -51,15 +51,15 @@ type swap struct {
 }
 
 // swaps returns exchanges that lower the difference in work by gain at least, the best first.
-func (p *planner) swaps(busy, idle *node, gain int64) (all []swap) {
-	byWork := func(a, b int) int { return cmp.Compare(p.shards[a].Work, p.shards[b].Work) }
+func (p *planner) candidateSwaps(busy, idle *node, gain int64) (all []swap) {
+	byOps := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
 	gives, takes := p.byLoad(busy), p.byLoad(idle)
-	slices.SortStableFunc(gives, byWork)
-	slices.SortStableFunc(takes, byWork)
-	gap := busy.work - idle.work
+	slices.SortStableFunc(gives, byOps)
+	slices.SortStableFunc(takes, byOps)
+	gap := busy.opsPerSec - idle.opsPerSec
 	for _, give := range gives[max(0, len(gives)-maxCandidates):] {
 		for _, take := range takes[:min(len(takes), maxCandidates)] {
-			if left := distance(gap, 2*(p.shards[give].Work-p.shards[take].Work)); left <= gap-gain {
+			if left := distance(gap, 2*(p.shards[give].OpsPerSec-p.shards[take].OpsPerSec)); left <= gap-gain {
 				all = append(all, swap{give, take, left})
 			}
 		}

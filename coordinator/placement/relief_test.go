@@ -15,7 +15,7 @@ func TestReliefEnds(t *testing.T) {
 			members[i].Number = directory.MemberNumber(i + 1)
 		}
 		for i := range shards {
-			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), Work: rapid.Int64Range(0, 1000).Draw(t, "work")}
+			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "work")}
 		}
 		apply := func(moves []Move) bool {
 			for _, m := range moves {
@@ -26,14 +26,14 @@ func TestReliefEnds(t *testing.T) {
 		busiest := func() (most int64) {
 			work := map[directory.MemberNumber]int64{}
 			for _, s := range shards {
-				work[s.Primary] += s.Work
+				work[s.Primary] += s.OpsPerSec
 				most = max(most, work[s.Primary])
 			}
 			return most
 		}
 		for apply(Plan(shards, members, 64)) {
 		}
-		for round, before := 0, busiest(); apply(Relief(shards, members, 64, 100)); round, before = round+1, busiest() {
+		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round, before = round+1, busiest() {
 			if undone := Plan(shards, members, 64); len(undone) > 0 || busiest() > before || round > 100 {
 				t.Fatalf("round %d: the busiest has %d after %d, and Plan wants %v", round, busiest(), before, undone)
 			}

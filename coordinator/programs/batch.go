@@ -11,40 +11,40 @@ import (
 
 // batch runs one command, which only reads, on many keys, with one step a shard. add adds the keys, readBatches runs several
 // batches in one round, and next returns the replies in the order of the keys.
-type batch struct {
-	cmd   *command.Info
-	args  [][]byte // its words, with nil for the key
-	parts []batchPart
-	where []uint16 // the shard of each key
-	at    int      // index in where, for next
+type multiKeyRead struct {
+	cmd       *command.Info
+	args      [][]byte // its words, with nil for the key
+	parts     []shardRead
+	keyShards []uint16 // the shard of each key
+	nextKey   int      // index in where, for next
 }
 
 // batchPart has the keys on one shard.
-type batchPart struct {
-	keys words.Packed
-	done []batchReply
+type shardRead struct {
+	keys    words.Packed
+	replies []shardReply
 }
 
 // batchReply is the position of the reply for a number of keys.
-type batchReply struct{ at, keys int }
+type shardReply struct{ at, keys int }
 
 // newBatch returns an empty batch for n keys of about size bytes each. args are the arguments after the key.
-func newBatch(t *saga.Tx, name string, n, size int, args ...[]byte) *batch {
-	b := &batch{
+func newMultiKeyRead(t *saga.Tx, name string, n, size int, args ...[]byte) *multiKeyRead {
+	b := &multiKeyRead{
 		cmd: t.Find(name), args: append([][]byte{nil, nil}, args...),
-		parts: make([]batchPart, t.Shards()), where: make([]uint16, 0, n),
+		parts: make([]shardRead, t.Shards()), keyShards: make([]uint16, 0, n),
 	}
 	if share := n * (size + 1) / len(b.parts); share > 0 {
-		room := share + share/4 // as some shards have more than their share
-		for i, all := 0, make([]byte, room*len(b.parts)); i < len(b.parts); i++ {
-			b.parts[i].keys = all[i*room : i*room : (i+1)*room]
+		capacity := share + share/4 // as some shards have more than their share
+		for i, all := 0, make([]byte, capacity*len(b.parts)); i < len(b.parts); i++ {
+			b.parts[i].keys = all[i*capacity : i*capacity : (i+1)*capacity]
 		}
 	}
 	return b
 }
 
 // add adds the key that the parts form together. scratch is memory for it, which add returns for the next call.
-func (b *batch) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
+func (b *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	scratch = scratch[:0]
 	for _, part := range parts {
 		scratch = append(scratch, part...)
@@ -52,21 +52,21 @@ func (b *batch) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	shard := t.Env().Slots.Shard(slot.Of(scratch))
 	p := &b.parts[shard]
 	p.keys = p.keys.Add(scratch)
-	b.where = append(b.where, uint16(shard))
+	b.keyShards = append(b.keyShards, uint16(shard))
 	return scratch
 }
 
 // readBatches runs batches, and appends their replies to w. It asks a shard again if that has replied for some of its
 // keys only, as the reply would have become too large.
-func readBatches(t *saga.Tx, w *reply.Writer, batches ...*batch) {
+func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 	for {
 		var steps []saga.Step
-		var of []*batchPart
-		for _, b := range batches {
+		var stepParts []*shardRead
+		for _, b := range reads {
 			for i := range b.parts {
 				if p := &b.parts[i]; len(p.keys) > 0 {
 					steps = append(steps, saga.Step{Cmd: b.cmd, Args: b.args, Key: 1, Shard: i, Each: p.keys})
-					of = append(of, p)
+					stepParts = append(stepParts, p)
 				}
 			}
 		}
@@ -74,9 +74,9 @@ func readBatches(t *saga.Tx, w *reply.Writer, batches ...*batch) {
 			return
 		}
 		t.DoIn(w, steps)
-		for i, p := range of {
+		for i, p := range stepParts {
 			n := engine.EachCount(steps[i].Reply)
-			p.done = append(p.done, batchReply{steps[i].Offset() + engine.EachHeaderSize, n})
+			p.replies = append(p.replies, shardReply{steps[i].Offset() + engine.EachHeaderSize, n})
 			for ; n > 0; n-- {
 				_, p.keys = p.keys.Next()
 			}
@@ -85,16 +85,16 @@ func readBatches(t *saga.Tx, w *reply.Writer, batches ...*batch) {
 }
 
 // next returns the position in w of the next key's reply, which has each bulk strings or nulls.
-func (b *batch) next(w *reply.Writer, each int) (at int) {
-	p := &b.parts[b.where[b.at]]
-	b.at++
-	for p.done[0].keys == 0 {
-		p.done = p.done[1:]
+func (b *multiKeyRead) next(w *reply.Writer, valuesPerKey int) (at int) {
+	p := &b.parts[b.keyShards[b.nextKey]]
+	b.nextKey++
+	for p.replies[0].keys == 0 {
+		p.replies = p.replies[1:]
 	}
-	d := &p.done[0]
+	d := &p.replies[0]
 	d.keys--
 	at = d.at
-	for ; each > 0; each-- {
+	for ; valuesPerKey > 0; valuesPerKey-- {
 		_, size := reply.Bulk(w.Buf[d.at:])
 		d.at += size
 	}

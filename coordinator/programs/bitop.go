@@ -46,7 +46,7 @@ type bitFold func(result, source []byte)
 const foldBlock = 4 << 10
 
 // all makes the result of all sources, which it reorders.
-func (fold bitFold) all(result []byte, sources [][]byte) {
+func (fold bitFold) apply(result []byte, sources [][]byte) {
 	slices.SortFunc(sources, func(a, b []byte) int { return len(b) - len(a) })
 	for from := 0; from < len(result); from += foldBlock {
 		part := func(b []byte) []byte { return b[min(from, len(b)):min(from+foldBlock, len(b))] }
@@ -86,32 +86,32 @@ func bitop(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	t.Way().Long(longest * len(sources) / bytesAsElement)
+	t.Mode().NeedsSlicing(longest * len(sources) / bytesPerElementCost)
 	if longest == 0 {
-		t.Finish([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
+		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
 		t.Out.Int(0)
 		return
 	}
 	var result []byte
-	if longest < data.MinExtentSize || t.Way().ByMessages() { // by messages it is stored after this function has returned
+	if longest < data.MinExtentSize || t.Mode().Coordinated() { // by messages it is stored after this function has returned
 		result = make([]byte, longest)
 	} else {
-		room := data.NewExtent(longest)
-		defer room.Withdraw()
-		result = room.Offer(room.Bytes()[:longest])
+		extent := data.NewExtent(longest)
+		defer extent.Withdraw()
+		result = extent.Offer(extent.Bytes()[:longest])
 	}
-	fold.all(result, sources)
+	fold.apply(result, sources)
 	if negate {
 		for i := range result {
 			result[i] = ^result[i]
 		}
 	}
-	t.Finish([]saga.Step{{Cmd: t.Find("~settext"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
+	t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~settext"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
 	t.Out.Int(int64(longest))
 }
 
 // bytesAsElement is how many bytes are combined in the time in which a set stores an element.
-const bytesAsElement = 1 << 10
+const bytesPerElementCost = 1 << 10
 
 // readSources returns the strings of the keys and the length of the longest,
 // or writes the error of the first key that holds another type.

@@ -27,11 +27,11 @@ func Commands() []saga.Command {
 }
 
 // always is Command.Shares of programs that only read.
-func always([][]byte) bool { return true }
+func alwaysShared([][]byte) bool { return true }
 
 // holdReplyForSave makes the reply to FLUSHALL wait until the snapshot files no longer hold the deleted keys.
 func holdReplyForSave(t *saga.Tx) {
-	if flushed := t.Env().Flushed; flushed != nil && t.Cmd.Spec == &flushallSpec {
+	if flushed := t.Env().OnFlushAll; flushed != nil && t.Cmd.Spec == &flushallSpec {
 		if beforeReply := flushed(t.Call); beforeReply != nil {
 			t.HoldReply(beforeReply)
 		}
@@ -39,8 +39,8 @@ func holdReplyForSave(t *saga.Tx) {
 }
 
 // emptied tells clients, once the saga is committed, that databases were emptied or exchanged.
-func emptied(t *saga.Tx) {
-	if f := t.Env().Emptied; f != nil {
+func notifyFlushed(t *saga.Tx) {
+	if f := t.Env().InvalidateAll; f != nil {
 		t.Defer(f)
 	}
 }

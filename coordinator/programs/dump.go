@@ -15,10 +15,10 @@ import (
 )
 
 var dumpCommands = []saga.Command{
-	{Spec: &dumpSpec, Run: dumpKey, Shares: always},
+	{Spec: &dumpSpec, Run: dumpKey, SharesLocks: alwaysShared},
 	{Spec: &restoreSpec, Run: restore},
 	{Spec: &restoreAskingSpec, Run: restore},
-	{Spec: &migrateSpec, Run: migrate, Computes: true},
+	{Spec: &migrateSpec, Run: migrate, Dynamic: true},
 }
 
 var dumpSpec = command.Spec{
@@ -48,8 +48,8 @@ var restoreAskingSpec = func() command.Spec {
 }()
 
 func dumpKey(t *saga.Tx) {
-	payload, _, there := dumped(t, t.Args[1])
-	if !there {
+	payload, _, exists := dumpPayload(t, t.Args[1])
+	if !exists {
 		t.Out.Null()
 		return
 	}
@@ -58,19 +58,19 @@ func dumpKey(t *saga.Tx) {
 
 // dumped returns the payload of a key's value, and for how many milliseconds it lives, 0: for ever. A value that is
 // large enough to have several parts leaves the event loop.
-func dumped(t *saga.Tx, key []byte) (payload []byte, life int64, there bool) {
+func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool) {
 	from := t.Mark()
-	for place := int64(0); ; {
-		v, _ := reply.Parse(t.Ask(t.Find("~dump"), nil, key, num.AppendInt(nil, place)))
+	for cursor := int64(0); ; {
+		v, _ := reply.Parse(t.DoOne(t.Find("~dump"), nil, key, num.AppendInt(nil, cursor)))
 		if v.Bulk == nil {
 			return nil, 0, false
 		}
 		payload = append(payload, v.Bulk[generic.DumpHeader:]...)
-		if place = int64(binary.LittleEndian.Uint64(v.Bulk)); place == 0 {
+		if cursor = int64(binary.LittleEndian.Uint64(v.Bulk)); cursor == 0 {
 			return rdb.AppendFooter(payload), int64(binary.LittleEndian.Uint64(v.Bulk[8:])), true
 		}
-		t.Way().LeaveLoop()
-		t.Drop(from) // the payload has the part
+		t.Mode().LeaveLoop()
+		t.DropReplies(from) // the payload has the part
 	}
 }
 
@@ -113,20 +113,20 @@ const (
 )
 
 // restoreLoop is from how many bytes on a payload leaves the event loop.
-const restoreLoop = 128 << 10
+const maxInlinePayload = 128 << 10
 
 func restore(t *saga.Tx) {
-	o, refusal := parseRestore(t.Args)
-	if refusal != "" {
-		t.Out.Error(refusal)
+	o, errReply := parseRestore(t.Args)
+	if errReply != "" {
+		t.Out.Error(errReply)
 		return
 	}
-	if len(t.Args[3]) > restoreLoop {
-		t.Way().LeaveLoop()
+	if len(t.Args[3]) > maxInlinePayload {
+		t.Mode().LeaveLoop()
 	}
 	key := t.Args[1]
-	there := present(t, key)
-	if there && !o.replace {
+	exists := keyExists(t, key)
+	if exists && !o.replace {
 		t.Out.Error(errBusyKey)
 		return
 	}
@@ -143,7 +143,7 @@ func restore(t *saga.Tx) {
 	if o.absolute {
 		entry.Expiry, ttl = ttl, 0
 	}
-	first, parts, err := readOnce(t, &entry)
+	first, parts, err := validatePayload(t, &entry)
 	switch {
 	case errors.Is(err, rdb.ErrFooter):
 		t.Out.Error(errFooter)
@@ -159,14 +159,14 @@ func restore(t *saga.Tx) {
 		return
 	}
 	t.Out.OK()
-	last := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.use(t))}, t.Args[4:]...)
+	last := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.accessInfo(t))}, t.Args[4:]...)
 	switch {
 	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Config.Load().NoExpiry:
-		if there {
-			t.Finish([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
+		if exists {
+			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}
 	case parts == 1:
-		t.Finish([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, last...), Key: 1}})
+		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, last...), Key: 1}})
 	default:
 		loadParts(t, &entry, parts, last)
 	}
@@ -174,11 +174,11 @@ func restore(t *saga.Tx) {
 
 // readOnce reads the payload. If it has several parts it keeps none of them, as it may stand for far more bytes than
 // it has.
-func readOnce(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
+func validatePayload(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
 	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
 		first = ops
 		if parts++; parts == 2 {
-			t.Way().LeaveLoop() // a short payload can stand for a large value
+			t.Mode().LeaveLoop() // a short payload can stand for a large value
 		}
 		return ops
 	})
@@ -212,7 +212,7 @@ func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
 		if parts--; parts == 0 {
 			args = append(args, last...)
 		}
-		t.Ask(t.Find("~load"), args...)
+		t.DoOne(t.Find("~load"), args...)
 		return nil
 	})
 }
@@ -223,14 +223,14 @@ type restoreOptions struct {
 }
 
 // use returns the last argument of ~load.
-func (o *restoreOptions) use(t *saga.Tx) int64 {
+func (o *restoreOptions) accessInfo(t *saga.Tx) int64 {
 	if t.Env().Config.Load().LFU {
 		return o.frequency
 	}
 	return o.idle
 }
 
-func parseRestore(args [][]byte) (o restoreOptions, refusal reply.Error) {
+func parseRestore(args [][]byte) (o restoreOptions, errReply reply.Error) {
 	o.idle, o.frequency = -1, -1
 	for i := 4; i < len(args); i++ {
 		is := func(arg string) bool { return engine.IsKeyword(args[i], arg) }

@@ -60,8 +60,8 @@ func FuzzArguments(f *testing.F) {
 
 // oneReply runs a command, if a gateway would, and checks the form of its reply.
 func (n *localNode) oneReply(t *testing.T, args [][]byte) {
-	info, refused := n.env.Table.Resolve(args)
-	if refused != "" || info.Route == command.RouteLocal {
+	info, failed := n.env.Table.Resolve(args)
+	if failed != "" || info.Route == command.RouteLocal {
 		return
 	}
 	for _, proto := range []uint8{reply.RESP2, reply.RESP3} {

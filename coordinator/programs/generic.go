@@ -14,14 +14,14 @@ import (
 )
 
 var genericCommands = []saga.Command{
-	{Spec: &copySpec, Run: copyKey, Computes: true, Declares: func(args [][]byte) bool { return len(args) < copyToDB }},
-	{Spec: &delSpec, Plan: sumOver("~del")},
-	{Spec: &existsSpec, Plan: sumOver("~exists")},
-	{Spec: &moveSpec, Run: move, Computes: true},
+	{Spec: &copySpec, Run: copyKey, Dynamic: true, DeclaresKeys: func(args [][]byte) bool { return len(args) < minArgsWithDB }},
+	{Spec: &delSpec, Plan: sumPlan("~del")},
+	{Spec: &existsSpec, Plan: sumPlan("~exists")},
+	{Spec: &moveSpec, Run: move, Dynamic: true},
 	{Spec: &renameSpec, Run: func(t *saga.Tx) { renameKey(t, false) }},
 	{Spec: &renamenxSpec, Run: func(t *saga.Tx) { renameKey(t, true) }},
-	{Spec: &touchSpec, Plan: sumOver("~touch")},
-	{Spec: &unlinkSpec, Plan: sumOver("~del")},
+	{Spec: &touchSpec, Plan: sumPlan("~touch")},
+	{Spec: &unlinkSpec, Plan: sumPlan("~del")},
 	{Spec: &generic.ObjectHelpSpec, Run: objectHelp},
 	{Spec: &generic.MemoryHelpSpec, Run: memoryHelp},
 }
@@ -110,9 +110,9 @@ var touchSpec = command.Spec{
 }
 
 // sumOver adds up what a step replies at each key.
-func sumOver(step string) *saga.Plan {
+func sumPlan(step string) *saga.Plan {
 	return &saga.Plan{
-		One: step,
+		SingleKey: step,
 		Steps: func(t *saga.Tx) []saga.Step {
 			cmd := t.Find(step)
 			steps := t.Steps(len(t.Args) - 1)
@@ -171,11 +171,11 @@ var renamenxSpec = command.Spec{
 	},
 }
 
-func renameKey(t *saga.Tx, onlyNew bool) {
+func renameKey(t *saga.Tx, nx bool) {
 	from, to := t.Args[1], t.Args[2]
 	renamed := func(done bool) {
 		switch {
-		case !onlyNew:
+		case !nx:
 			t.Out.OK()
 		case done:
 			t.Out.Int(1)
@@ -184,7 +184,7 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 		}
 	}
 	if bytes.Equal(from, to) {
-		if !present(t, from) {
+		if !keyExists(t, from) {
 			t.Out.Error(reply.ErrNoSuchKey)
 			return
 		}
@@ -193,7 +193,7 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 	}
 	if t.Env().ShardOf(from) == t.Env().ShardOf(to) {
 		args := t.Args
-		if onlyNew {
+		if nx {
 			args = append(args[:3:3], []byte("NX"))
 		}
 		steps := t.Steps(2)
@@ -211,22 +211,22 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 		renamed(v.Int == 1)
 		return
 	}
-	value, there := readCopy(t, from, t.DB, to, onlyNew)
-	if !value.there {
+	value, destExists := readCopySource(t, from, t.DB, to, nx)
+	if !value.exists {
 		t.Out.Error(reply.ErrNoSuchKey)
 		return
 	}
-	if there {
+	if destExists {
 		renamed(false)
 		return
 	}
 	if value.image == nil {
-		putSlices(t, from, t.DB, to, "rename_to")
-		brief(t, "~drop", nil, from, []byte("rename_from"))
+		copyInChunks(t, from, t.DB, to, "rename_to")
+		runTransient(t, "~drop", nil, from, []byte("rename_from"))
 		renamed(true)
 		return
 	}
-	t.Finish([]saga.Step{
+	t.DoAtPrepare([]saga.Step{
 		{Cmd: t.Find("~drop"), Args: [][]byte{nil, from, []byte("rename_from")}, Key: 1},
 		{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("rename_to")}, Key: 1},
 	})
@@ -234,44 +234,44 @@ func renameKey(t *saga.Tx, onlyNew bool) {
 }
 
 // present tells whether a key is there, without counting that as an access.
-func present(t *saga.Tx, key []byte) bool {
-	v, _ := reply.Parse(t.Ask(t.Find("~exists"), engine.InternalLookup, key))
+func keyExists(t *saga.Tx, key []byte) bool {
+	v, _ := reply.Parse(t.DoOne(t.Find("~exists"), engine.InternalLookup, key))
 	return v.Int == 1
 }
 
 // readCopy returns the value at from. With look it also tells whether the key to is there, in the database db, and then the
 // value may be missing.
-func readCopy(t *saga.Tx, from []byte, db int, to []byte, look bool) (value copied, there bool) {
-	if db != t.DB || look && !t.Way().ByMessages() { // an image costs its value's size, unless it saves a round
-		if !present(t, from) {
-			return copied{}, false
+func readCopySource(t *saga.Tx, from []byte, db int, to []byte, checkDest bool) (value copySource, destExists bool) {
+	if db != t.DB || checkDest && !t.Mode().Coordinated() { // an image costs its value's size, unless it saves a round
+		if !keyExists(t, from) {
+			return copySource{}, false
 		}
-		if presentIn(t, db, to) && look {
-			return copied{there: true}, true
+		if keyExistsIn(t, db, to) && checkDest {
+			return copySource{exists: true}, true
 		}
-		look = false
+		checkDest = false
 	}
 	steps := t.Steps(2)
-	steps[0] = imageOf(t, from)
-	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}); !look {
+	steps[0] = imageStep(t, from)
+	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}); !checkDest {
 		steps = steps[:1]
 	}
 	t.Do(steps)
-	if look {
+	if checkDest {
 		if is, _ := reply.Parse(steps[1].Reply); is.Int == 1 {
-			return copied{there: steps[0].Reply[1] != '-'}, true
+			return copySource{exists: steps[0].Reply[1] != '-'}, true
 		}
 	}
-	return copyOf(t, steps[0].Reply), false
+	return parseCopySource(t, steps[0].Reply), false
 }
 
 // presentIn is present for another database; it brings the key there into the
 // saga.
-func presentIn(t *saga.Tx, db int, key []byte) bool {
+func keyExistsIn(t *saga.Tx, db int, key []byte) bool {
 	selected := t.DB
 	t.DB = db
 	defer func() { t.DB = selected }()
-	return present(t, key)
+	return keyExists(t, key)
 }
 
 var moveSpec = command.Spec{
@@ -301,12 +301,12 @@ func move(t *saga.Tx) {
 		t.Out.Error(reply.ErrSameObject)
 		return
 	}
-	if presentIn(t, db, t.Args[1]) {
+	if keyExistsIn(t, db, t.Args[1]) {
 		t.Out.Int(0)
 		return
 	}
 	args := [][]byte{nil, t.Args[1], num.AppendInt(nil, int64(db))}
-	t.Into([]saga.Step{{Cmd: t.Find("~move"), Args: args, Key: 1}})
+	t.DoAndReply([]saga.Step{{Cmd: t.Find("~move"), Args: args, Key: 1}})
 }
 
 const errIntRange reply.Error = "ERR value is out of range, value must between -2147483648 and 2147483647"
@@ -360,13 +360,13 @@ func copyKey(t *saga.Tx) {
 		t.Out.Error(reply.ErrSameObject)
 		return
 	}
-	value, there := readCopy(t, from, db, to, !replace)
-	if !value.there || there {
+	value, destExists := readCopySource(t, from, db, to, !replace)
+	if !value.exists || destExists {
 		t.Out.Int(0)
 		return
 	}
 	if value.image == nil {
-		putSlices(t, from, db, to, "copy_to")
+		copyInChunks(t, from, db, to, "copy_to")
 		t.Out.Int(1)
 		return
 	}
@@ -376,13 +376,13 @@ func copyKey(t *saga.Tx) {
 		t.Do(put)
 		t.DB = selected
 	} else {
-		t.Finish(put)
+		t.DoAtPrepare(put)
 	}
 	t.Out.Int(1)
 }
 
 // copyToDB is the least number of words of a COPY to another database.
-const copyToDB = 5
+const minArgsWithDB = 5
 
 // parseCopy reads [DB <n>] [REPLACE].
 func parseCopy(t *saga.Tx) (db int, replace, ok bool) {

@@ -17,22 +17,22 @@ import (
 
 // The programs over all shards.
 var broadcastCommands = []saga.Command{
-	{Spec: &dbsizeSpec, Run: dbsize, Glance: glanceSize},
+	{Spec: &dbsizeSpec, Run: dbsize, FastPath: dbsizeFastPath},
 	{Spec: &flushallSpec, Run: flush("~flushall")},
 	{Spec: &flushdbSpec, Run: flush("~flushdb")},
 	{Spec: &keysSpec, Run: keys},
 	{Spec: &randomkeySpec, Run: randomkey},
-	{Spec: &scanSpec, Run: scan, Begins: firstScanned},
+	{Spec: &scanSpec, Run: scan, StartSlot: scanStartSlot},
 	{Spec: &swapdbSpec, Run: swapdb},
 }
 
 // doAll runs one step on every shard that the command is about.
-func doAll(t *saga.Tx, name string, args ...[]byte) []saga.Step {
+func runOnAllShards(t *saga.Tx, name string, args ...[]byte) []saga.Step {
 	cmd := t.Find(name)
 	args = append([][]byte{nil}, args...)
 	steps := t.Steps(t.Shards())[:0]
 	for i := range t.Shards() {
-		if t.Concerns(i) {
+		if t.IncludesShard(i) {
 			steps = append(steps, saga.Step{Cmd: cmd, Args: args, Shard: i})
 		}
 	}
@@ -57,7 +57,7 @@ var dbsizeSpec = command.Spec{
 }
 
 // glanceSize is DBSIZE on a node that has all shards, while no key comes or goes.
-func glanceSize(e *saga.Env, call *saga.Call) bool {
+func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
 	n, ok := e.Tally.Keys(call.DB, len(e.Shards))
 	if ok {
 		call.Out.Int(n)
@@ -67,16 +67,16 @@ func glanceSize(e *saga.Env, call *saga.Call) bool {
 
 func dbsize(t *saga.Tx) {
 	total := int64(0)
-	if shards := t.Held(); shards != nil {
-		total = int64(keysIn(shards, t.DB))
+	if shards := t.LockedShards(); shards != nil {
+		total = int64(countKeysIn(shards, t.DB))
 	} else {
-		_, total, _ = census(t)
+		_, total, _ = shardKeyCounts(t)
 	}
 	t.Out.Int(total)
 }
 
 // keysIn returns how many keys of the database these shards have.
-func keysIn(shards []*shard.Handle, db int) (n int) {
+func countKeysIn(shards []*shard.Handle, db int) (n int) {
 	for _, h := range shards {
 		n += h.Engine.KS.Len(db)
 	}
@@ -85,16 +85,16 @@ func keysIn(shards []*shard.Handle, db int) (n int) {
 
 // census returns how many keys of the database each shard has, by its number, the sum,
 // and a random number from 0 to 2^63-1.
-func census(t *saga.Tx) (keys []int64, total, random int64) {
-	steps := doAll(t, "~census")
+func shardKeyCounts(t *saga.Tx) (keys []int64, total, random int64) {
+	steps := runOnAllShards(t, "~census")
 	keys = make([]int64, t.Shards())
 	for i := range steps {
 		_, rest := reply.Parse(steps[i].Reply)
 		n, rest := reply.Parse(rest)
-		chance, _ := reply.Parse(rest)
+		shardRandom, _ := reply.Parse(rest)
 		keys[steps[i].Shard] = n.Int
 		total += n.Int
-		random ^= chance.Int
+		random ^= shardRandom.Int
 	}
 	return keys, total, random
 }
@@ -160,8 +160,8 @@ func flush(step string) saga.Program {
 			return
 		}
 		holdReplyForSave(t)
-		doAll(t, step)
-		emptied(t)
+		runOnAllShards(t, step)
+		notifyFlushed(t)
 		t.Out.OK()
 	}
 }
@@ -204,8 +204,8 @@ func swapdb(t *saga.Tx) {
 		t.Out.Error(reply.ErrDBIndex)
 		return
 	}
-	doAll(t, "~swapdb", t.Args[1], t.Args[2])
-	emptied(t)
+	runOnAllShards(t, "~swapdb", t.Args[1], t.Args[2])
+	notifyFlushed(t)
 	t.Out.OK()
 }
 
@@ -229,27 +229,27 @@ var keysSpec = command.Spec{
 }
 
 // maxExpected is how many times as much as there is a reply may be given room for.
-const maxExpected = 4
+const maxReplyGrowth = 4
 
 func keys(t *saga.Tx) {
 	if glob.TooComplex(t.Args[1]) {
 		t.Out.Error(reply.ErrPatternTooComplex)
 		return
 	}
-	if shards := t.Held(); shards != nil {
-		from, n, met := len(t.Out.Buf), 0, 0
-		left := keysIn(shards, t.DB)
+	if shards := t.LockedShards(); shards != nil {
+		from, n, visited := len(t.Out.Buf), 0, 0
+		left := countKeysIn(shards, t.DB)
 		for _, h := range shards {
-			t.Out.Buf = slices.Grow(t.Out.Buf, min(expected(len(t.Out.Buf)-from, met, left), t.ReplyLimit()))
+			t.Out.Buf = slices.Grow(t.Out.Buf, min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, left), t.ReplyLimit()))
 			size := h.Engine.KS.Len(t.DB)
-			met, left = met+size, left-size
+			visited, left = visited+size, left-size
 			h.Engine.KS.Advance(t.Now)
 			n += h.Engine.WriteKeys(t.Out, t.DB, t.Args[1])
 		}
 		t.Out.ArrayAt(from, n)
 		return
 	}
-	steps := doAll(t, "~keys", t.Args[1])
+	steps := runOnAllShards(t, "~keys", t.Args[1])
 	total := 0
 	for i := range steps {
 		v, rest := reply.Parse(steps[i].Reply)
@@ -264,8 +264,8 @@ func keys(t *saga.Tx) {
 
 // expected returns how many bytes the names of the keys that are left will likely take, after
 // those of some took so many: what grows to its size at once is not copied time and again.
-func expected(written, met, left int) int {
-	return min(written/max(met, 1)*left, maxExpected*written)
+func estimateRemainingBytes(written, visited, left int) int {
+	return min(written/max(visited, 1)*left, maxReplyGrowth*written)
 }
 
 var randomkeySpec = command.Spec{
@@ -287,7 +287,7 @@ var randomkeySpec = command.Spec{
 // shard may find that its keys have all expired; then the rest is drawn from.
 func randomkey(t *saga.Tx) {
 	for {
-		shard, ok := drawShard(t)
+		shard, ok := pickShard(t)
 		if !ok {
 			t.Out.Null()
 			return
@@ -303,27 +303,27 @@ func randomkey(t *saga.Tx) {
 }
 
 // drawShard returns a shard that has keys, each by its share of them; false if none has.
-func drawShard(t *saga.Tx) (shard int, ok bool) {
-	shards := t.Held()
+func pickShard(t *saga.Tx) (shard int, ok bool) {
+	shards := t.LockedShards()
 	if len(shards) == 0 {
-		keys, total, random := census(t)
+		keys, total, random := shardKeyCounts(t)
 		if total == 0 {
 			return 0, false
 		}
-		return at(random%total, func(i int) int64 { return keys[i] }), true
+		return shardOfNthKey(random%total, func(i int) int64 { return keys[i] }), true
 	}
-	total := int64(keysIn(shards, t.DB))
+	total := int64(countKeysIn(shards, t.DB))
 	if total == 0 {
 		return 0, false
 	}
 	random := int64(shards[0].Engine.Random() >> 1)
 	keysOf := func(i int) int64 { return int64(shards[i].Engine.KS.Len(t.DB)) }
-	return shards[at(random%total, keysOf)].Index, true
+	return shards[shardOfNthKey(random%total, keysOf)].Index, true
 }
 
 // at returns which of several shards has the key of this number, if all are counted
 // through.
-func at(number int64, keysOf func(i int) int64) (i int) {
+func shardOfNthKey(number int64, keysOf func(i int) int64) (i int) {
 	for number >= keysOf(i) {
 		number -= keysOf(i)
 		i++
@@ -362,7 +362,7 @@ type scanOptions struct {
 }
 
 // scanDefault is how many keys SCAN looks at when not told.
-const scanDefault = 10
+const defaultScanCount = 10
 
 // scan walks the slots in their order, whichever shard has them. A cursor is a
 // position of Keyspace.Scan, slot first, so it holds wherever slots move; 0 is
@@ -390,30 +390,30 @@ func scan(t *saga.Tx) {
 }
 
 // firstScanned returns the slot at which a SCAN goes on.
-func firstScanned(args [][]byte) (in uint16, ok bool) {
+func scanStartSlot(args [][]byte) (start uint16, ok bool) {
 	cursor, ok := parseCursor(args[1])
 	return uint16(cursor >> data.ScanBits), ok && cursor < keyspace.ScanEnd
 }
 
 // mostScanned is how many keys a SCAN may ask for in a group.
-const mostScanned = 1 << 14
+const maxBatchedScanCount = 1 << 14
 
 // scanFrom returns encoded names from a cursor on, how many these are, and where to go on. If a
 // shard has fewer than are wanted, and steps travel, it asks twice as many of the next at once:
 // a few keys in many shards take few round trips.
 func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
-	step, more := t.Find("~scan"), 1
-	if t.Way().ByMessages() {
-		more = 2
+	step, growth := t.Find("~scan"), 1
+	if t.Mode().Coordinated() {
+		growth = 2
 	}
-	if o.count > mostScanned {
-		t.Way().LeaveBatch()
+	if o.count > maxBatchedScanCount {
+		t.Mode().LeaveBatch()
 	}
-	for left, many := o.count, 1; left > 0 && cursor < keyspace.ScanEnd; many *= more {
+	for left, fanOut := o.count, 1; left > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
 		var steps []saga.Step
-		for from := cursor; len(steps) < many && from < keyspace.ScanEnd; {
+		for from := cursor; len(steps) < fanOut && from < keyspace.ScanEnd; {
 			shard := t.Env().Slots.Shard(uint16(from >> data.ScanBits))
-			if t.Concerns(shard) {
+			if t.IncludesShard(shard) {
 				steps = append(steps, saga.Step{
 					Cmd: step, Shard: shard,
 					Args: [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, left), o.pattern, o.kind},
@@ -431,9 +431,9 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 		for i := range steps {
 			_, rest := reply.Parse(steps[i].Reply)
 			end, rest := reply.Parse(rest)
-			met, rest := reply.Parse(rest)
+			visited, rest := reply.Parse(rest)
 			names, rest := reply.Parse(rest)
-			cursor, left, found = uint64(end.Int), left-met.Int, found+names.Len
+			cursor, left, found = uint64(end.Int), left-visited.Int, found+names.Len
 			if pages = append(pages, rest); left <= 0 {
 				break // what others have is for the next call
 			}
@@ -443,7 +443,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 }
 
 func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
-	o = scanOptions{count: scanDefault, pattern: []byte("*")}
+	o = scanOptions{count: defaultScanCount, pattern: []byte("*")}
 	for i := 2; i < len(t.Args); i += 2 {
 		last := i+1 == len(t.Args)
 		switch {

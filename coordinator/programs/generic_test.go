@@ -151,19 +151,19 @@ func TestRandomKeyDrawsFromAllShards(t *testing.T) {
 }
 
 // scanAll follows the cursors to the end.
-func scanAll(n *localNode, options string) (met []string, calls int) {
+func scanAll(n *localNode, options string) (visited []string, calls int) {
 	n.t.Helper()
 	for cursor := "0"; ; {
 		args := strings.Fields(n.do("SCAN " + cursor + " " + options)) // *2 $n cursor *m ($n key)*
 		for i := 5; i < len(args); i += 2 {
-			met = append(met, args[i])
+			visited = append(visited, args[i])
 		}
 		if calls++; calls > 10000 {
 			n.t.Fatal("the scan never ends")
 		}
 		if cursor = args[2]; cursor == "0" {
-			slices.Sort(met)
-			return met, calls
+			slices.Sort(visited)
+			return visited, calls
 		}
 	}
 }
@@ -171,8 +171,8 @@ func scanAll(n *localNode, options string) (met []string, calls int) {
 func TestScan(t *testing.T) {
 	for _, shards := range []int{1, 4, 7} {
 		n := newLocalNode(t, shards)
-		if met, calls := scanAll(n, ""); len(met) != 0 || calls != 1 {
-			t.Errorf("of nothing: %q in %d calls", met, calls)
+		if visited, calls := scanAll(n, ""); len(visited) != 0 || calls != 1 {
+			t.Errorf("of nothing: %q in %d calls", visited, calls)
 		}
 		var want []string
 		for i := range 500 {
@@ -184,22 +184,22 @@ func TestScan(t *testing.T) {
 		n.do("SET gone v PX 1")
 		n.now++
 		for _, count := range []int{1, 10, 77, 1000} {
-			met, calls := scanAll(n, fmt.Sprintf("COUNT %d MATCH k*", count))
-			if !slices.Equal(met, want) {
-				t.Errorf("%d shards, COUNT %d: met %d keys", shards, count, len(met))
+			visited, calls := scanAll(n, fmt.Sprintf("COUNT %d MATCH k*", count))
+			if !slices.Equal(visited, want) {
+				t.Errorf("%d shards, COUNT %d: met %d keys", shards, count, len(visited))
 			}
 			if calls > 2+502/count {
 				t.Errorf("%d shards, COUNT %d: %d calls", shards, count, calls)
 			}
 		}
-		if met, _ := scanAll(n, "TYPE LIST COUNT 9223372036854775807"); !slices.Equal(met, []string{"list"}) {
-			t.Errorf("lists: %q", met)
+		if visited, _ := scanAll(n, "TYPE LIST COUNT 9223372036854775807"); !slices.Equal(visited, []string{"list"}) {
+			t.Errorf("lists: %q", visited)
 		}
-		if met, _ := scanAll(n, "TYPE stream"); len(met) != 0 {
-			t.Errorf("streams: %q", met)
+		if visited, _ := scanAll(n, "TYPE stream"); len(visited) != 0 {
+			t.Errorf("streams: %q", visited)
 		}
-		if met, _ := scanAll(n, "MATCH k49?"); len(met) != 10 {
-			t.Errorf("k49?: %q", met)
+		if visited, _ := scanAll(n, "MATCH k49?"); len(visited) != 10 {
+			t.Errorf("k49?: %q", visited)
 		}
 	}
 }

@@ -88,10 +88,10 @@ func georadius(t *saga.Tx, step string, options int) {
 		}
 	}
 	if into == nil {
-		t.Into([]saga.Step{{Cmd: t.Find(step), Args: t.Args, Key: 1}})
+		t.DoAndReply([]saga.Step{{Cmd: t.Find(step), Args: t.Args, Key: 1}})
 		return
 	}
-	storePlaces(t, into, "georadiusstore", step, t.Args)
+	storeGeoResults(t, into, "georadiusstore", step, t.Args)
 }
 
 var geosearchstoreSpec = command.Spec{
@@ -122,14 +122,14 @@ var geosearchstoreSpec = command.Spec{
 
 func geosearchstore(t *saga.Tx) {
 	args := append([][]byte{t.Args[0]}, t.Args[2:]...)
-	storePlaces(t, t.Args[1], t.Cmd.Name, "~geosearchstore", args)
+	storeGeoResults(t, t.Args[1], t.Cmd.Name, "~geosearchstore", args)
 }
 
 // storePlaces stores what a search finds, or passes its error on.
-func storePlaces(t *saga.Tx, key []byte, event, step string, args [][]byte) {
-	search := searchAtOnce
-	if t.Way().ByMessages() {
-		search = searchSlices
+func storeGeoResults(t *saga.Tx, key []byte, event, step string, args [][]byte) {
+	search := searchInOneStep
+	if t.Mode().Coordinated() {
+		search = searchInChunks
 	}
 	elements, ok := search(t, step, args)
 	if !ok {
@@ -142,8 +142,8 @@ func storePlaces(t *saga.Tx, key []byte, event, step string, args [][]byte) {
 }
 
 // searchAtOnce returns what a search finds that is to be stored, or writes the error.
-func searchAtOnce(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
-	v, rest := reply.Parse(t.Ask(t.Find(step), args...))
+func searchInOneStep(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
+	v, rest := reply.Parse(t.DoOne(t.Find(step), args...))
 	if v.IsError() {
 		t.Out.Error(reply.Error(v.Bulk))
 		return nil, false

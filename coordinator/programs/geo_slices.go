@@ -13,20 +13,20 @@ import (
 
 // searchSlices returns what a search finds that is to be stored, or writes the error. A large search goes in slices, see Slices.
 // The step and its arguments are those that do all of it at once.
-func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
+func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement
 	var distances []float64
-	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.Slice)), nil, []byte(step)}, args[2:]...)
+	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.PerStep)), nil, []byte(step)}, args[2:]...)
 	for {
 		step := []saga.Step{{Cmd: t.Find(geo.ChunkStep), Args: stepArgs, Key: 1}}
 		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // so that no large buffer has to grow
-		answer := step[0].Reply
-		if answer[0] == '-' {
-			v, _ := reply.Parse(answer)
+		resp := step[0].Reply
+		if resp[0] == '-' {
+			v, _ := reply.Parse(resp)
 			t.Out.Error(reply.Error(v.Bulk))
 			return nil, false
 		}
-		s := geo.ParseChunk(answer)
+		s := geo.ParseChunk(resp)
 		for rest := s.Found; len(rest) > 0; {
 			var v [3]reply.Value
 			for i := range v {
@@ -39,7 +39,7 @@ func searchSlices(t *saga.Tx, step string, args [][]byte) (elements []zsetElemen
 			return found[:s.Count], true
 		}
 		if s.Next != nil {
-			t.Way().Long(t.Env().Slices.Most + 1)
+			t.Mode().NeedsSlicing(t.Env().Slices.MaxInline + 1)
 			stepArgs[3] = s.Next
 			continue
 		}

@@ -10,10 +10,10 @@ import (
 
 var hyperloglogCommands = []saga.Command{
 	{
-		Spec:   &pfcountSpec,
-		Plan:   &saga.Plan{Fits: func(c *saga.Call) bool { return len(c.Args) == 2 }, Steps: pfcountOne, Into: true},
-		Run:    pfcount,
-		Shares: func(args [][]byte) bool { return len(args) > 2 },
+		Spec:        &pfcountSpec,
+		Plan:        &saga.Plan{Fits: func(c *saga.Call) bool { return len(c.Args) == 2 }, Steps: pfcountOne, AppendReplies: true},
+		Run:         pfcount,
+		SharesLocks: func(args [][]byte) bool { return len(args) > 2 },
 	},
 	{Spec: &pfmergeSpec, Run: pfmerge},
 	{Spec: &pfselftestSpec, Run: pfselftest},
@@ -48,10 +48,10 @@ func pfcountOne(t *saga.Tx) []saga.Step {
 
 func pfcount(t *saga.Tx) {
 	if len(t.Args) == 2 {
-		t.Into(pfcountOne(t))
+		t.DoAndReply(pfcountOne(t))
 		return
 	}
-	if union, ok := unite(t, t.Args[1:]); ok {
+	if union, ok := unionRegisters(t, t.Args[1:]); ok {
 		t.Out.Int(union.Count())
 	}
 }
@@ -78,14 +78,14 @@ var pfmergeSpec = command.Spec{
 }
 
 func pfmerge(t *saga.Tx) {
-	if union, ok := unite(t, t.Args[1:]); ok {
-		t.Finish([]saga.Step{{Cmd: t.Find("~pfmerge"), Args: [][]byte{nil, t.Args[1], union.Sketch()}, Key: 1}})
+	if union, ok := unionRegisters(t, t.Args[1:]); ok {
+		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~pfmerge"), Args: [][]byte{nil, t.Args[1], union.Sketch()}, Key: 1}})
 		t.Out.OK()
 	}
 }
 
 // unite returns the registers of the union of the keys' sketches, or writes the error of the first key that has none.
-func unite(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
+func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
 	text, keys := t.Find("~text"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {

@@ -20,17 +20,17 @@ var listCommands = []saga.Command{
 
 // listEnd is one of a list's two ends: its word, and the commands that work there.
 type listEnd struct {
-	word, index []byte
-	push, pop   string
+	keyword, index []byte
+	push, pop      string
 }
 
 var (
-	leftEnd  = &listEnd{word: []byte("LEFT"), index: []byte("0"), push: "lpush", pop: "lpop"}
-	rightEnd = &listEnd{word: []byte("RIGHT"), index: []byte("-1"), push: "rpush", pop: "rpop"}
+	leftEnd  = &listEnd{keyword: []byte("LEFT"), index: []byte("0"), push: "lpush", pop: "lpop"}
+	rightEnd = &listEnd{keyword: []byte("RIGHT"), index: []byte("-1"), push: "rpush", pop: "rpop"}
 )
 
 // readEnd reads argument i, or writes the error.
-func readEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
+func parseListEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
 	switch {
 	case engine.IsKeyword(t.Args[i], "LEFT"):
 		return leftEnd, true
@@ -49,13 +49,13 @@ const popFirstName = "~lpopfirst"
 // several lists that is there.
 type listPop struct {
 	keys  [][]byte
-	at    *listEnd
+	end   *listEnd
 	count []byte // nil: one element, answered without an array
 }
 
 // args returns the arguments of popFirstName.
 func (p *listPop) args(key []byte) [][]byte {
-	args := [][]byte{nil, key, p.at.word, p.count}
+	args := [][]byte{nil, key, p.end.keyword, p.count}
 	if p.count == nil {
 		return args[:3]
 	}
@@ -65,20 +65,20 @@ func (p *listPop) args(key []byte) [][]byte {
 // try pops, or writes the error, and tells whether it has replied.
 func (p *listPop) try(t *saga.Tx) bool {
 	start, keys := len(t.Out.Buf), p.keys
-	if len(keys) > 1 && t.Way().ByMessages() {
-		key, refused := firstFilled(t, keys, "llen")
+	if len(keys) > 1 && t.Mode().Coordinated() {
+		key, failed := firstNonEmpty(t, keys, "llen")
 		if key != nil {
-			t.Last(saga.Step{Cmd: t.Find(popFirstName), Args: p.args(key), Key: 1})
+			t.DoLast(saga.Step{Cmd: t.Find(popFirstName), Args: p.args(key), Key: 1})
 		}
-		return refused || key != nil
+		return failed || key != nil
 	}
 	args := p.args(nil)
 	step := t.Steps(1)
 	step[0] = saga.Step{Cmd: t.Find(popFirstName), Args: args, Key: 1}
 	for _, key := range keys {
 		args[1] = key
-		t.Into(step)
-		if len(t.Out.Buf) > start && !passesOver(t, start) {
+		t.DoAndReply(step)
+		if len(t.Out.Buf) > start && !discardWrongType(t, start) {
 			return true
 		}
 	}

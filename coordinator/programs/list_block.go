@@ -119,61 +119,61 @@ func brpop(t *saga.Tx) { blockingPop(t, rightEnd) }
 
 func blockingPop(t *saga.Tx, at *listEnd) {
 	last := len(t.Args) - 1
-	p := listPop{keys: t.Args[1:last], at: at}
-	p.block(t, last)
+	p := listPop{keys: t.Args[1:last], end: at}
+	p.popOrBlock(t, last)
 }
 
 // block pops, or waits for a list; argument i is the timeout.
-func (p *listPop) block(t *saga.Tx, i int) {
-	timeout, ok := readTimeout(t, i)
+func (p *listPop) popOrBlock(t *saga.Tx, i int) {
+	timeout, ok := timeoutArg(t, i)
 	if !ok || p.try(t) {
 		return
 	}
-	if !mayWait(t) {
+	if !canBlock(t) {
 		t.Out.NullArray()
 		return
 	}
-	waiting := listPop{at: p.at, count: bytes.Clone(p.count)}
-	waitFor(t, p.keys, &saga.Blocked{
+	waiting := listPop{end: p.end, count: bytes.Clone(p.count)}
+	blockOnKeys(t, p.keys, &saga.Blocked{
 		Waiter:  &engine.Waiter{Kind: keyspace.List, Serve: t.Find(popFirstName), Args: waiting.args},
 		Timeout: timeout,
 	})
 }
 
 func blmove(t *saga.Tx) {
-	if m, ok := readMove(t); ok {
-		m.block(t, 5)
+	if m, ok := parseListMove(t); ok {
+		m.moveOrBlock(t, 5)
 	}
 }
 
 func brpoplpush(t *saga.Tx) {
 	m := listMove{rightEnd, leftEnd}
-	m.block(t, 3)
+	m.moveOrBlock(t, 3)
 }
 
 // block moves an element, or waits for the source; argument i is the timeout.
 // As two keys take part, the whole command runs again when the source is there.
-func (m *listMove) block(t *saga.Tx, i int) {
-	timeout, ok := readTimeout(t, i)
+func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
+	timeout, ok := timeoutArg(t, i)
 	if !ok || m.try(t) {
 		return
 	}
-	if !mayWait(t) {
+	if !canBlock(t) {
 		t.Out.Null()
 		return
 	}
-	waitFor(t, t.Args[1:2], &saga.Blocked{
+	blockOnKeys(t, t.Args[1:2], &saga.Blocked{
 		Waiter: &engine.Waiter{Kind: keyspace.List}, Timeout: timeout, Resume: true,
 	})
 }
 
 // mayWait tells whether the command may block; EXEC and scripts do not wait.
-func mayWait(t *saga.Tx) bool { return t.Call.Block != nil && !t.Nested }
+func canBlock(t *saga.Tx) bool { return t.Call.Block != nil && !t.Nested }
 
 // waitFor puts the waiter of b into the queues of keys and leaves b, which it
 // completes, to the gateway. What b keeps is its own.
-func waitFor(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
-	b.Keys, b.DB = ownKeys(keys), t.DB
+func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
+	b.Keys, b.DB = cloneDistinctKeys(keys), t.DB
 	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Now)
 	null := reply.Writer{Proto: t.Out.Proto}
 	null.NullArray()
@@ -191,15 +191,15 @@ func waitFor(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 
 // ownKeys copies keys, each that is named several times only once: there is one
 // place in its queue.
-func ownKeys(keys [][]byte) [][]byte {
-	own := make([][]byte, 0, len(keys))
+func cloneDistinctKeys(keys [][]byte) [][]byte {
+	clones := make([][]byte, 0, len(keys))
 	seen := make(map[string]struct{}, len(keys))
 	for _, key := range keys {
 		if _, again := seen[string(key)]; again {
 			continue
 		}
 		seen[string(key)] = struct{}{}
-		own = append(own, bytes.Clone(key))
+		clones = append(clones, bytes.Clone(key))
 	}
-	return own
+	return clones
 }

@@ -64,7 +64,7 @@ var rpoplpushSpec = command.Spec{
 }
 
 func lmove(t *saga.Tx) {
-	if m, ok := readMove(t); ok {
+	if m, ok := parseListMove(t); ok {
 		m.run(t)
 	}
 }
@@ -78,11 +78,11 @@ func rpoplpush(t *saga.Tx) {
 type listMove struct{ from, to *listEnd }
 
 // readMove reads arguments 3 and 4, or writes the error.
-func readMove(t *saga.Tx) (m listMove, ok bool) {
-	if m.from, ok = readEnd(t, 3); !ok {
+func parseListMove(t *saga.Tx) (m listMove, ok bool) {
+	if m.from, ok = parseListEnd(t, 3); !ok {
 		return m, false
 	}
-	m.to, ok = readEnd(t, 4)
+	m.to, ok = parseListEnd(t, 4)
 	return m, ok
 }
 
@@ -107,7 +107,7 @@ func (m *listMove) try(t *saga.Tx) bool {
 	outermost, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
 	switch {
-	case outermost.IsError() && t.Call.Waited:
+	case outermost.IsError() && t.Call.Resumed:
 		return false
 	case outermost.IsError():
 		t.Out.Error(reply.Error(outermost.Bulk))
@@ -126,7 +126,7 @@ func (m *listMove) move(t *saga.Tx, val []byte) {
 	steps := t.Steps(2)
 	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: [][]byte{nil, t.Args[2], val}, Key: 1}
 	steps[1] = saga.Step{Cmd: t.Find(m.from.pop), Args: [][]byte{nil, t.Args[1]}, Key: 1}
-	t.Finish(steps)
+	t.DoAtPrepare(steps)
 	t.Out.Bulk(val)
 }
 
@@ -134,31 +134,31 @@ func (m *listMove) move(t *saga.Tx, val []byte) {
 func (m *listMove) rotate(t *saga.Tx) bool {
 	start := len(t.Out.Buf)
 	step := t.Steps(1)
-	step[0] = saga.Step{Cmd: t.Find("~lrotate"), Args: [][]byte{nil, t.Args[1], m.from.word, m.to.word}, Key: 1}
-	t.Into(step)
-	return len(t.Out.Buf) > start && !passesOver(t, start)
+	step[0] = saga.Step{Cmd: t.Find("~lrotate"), Args: [][]byte{nil, t.Args[1], m.from.keyword, m.to.keyword}, Key: 1}
+	t.DoAndReply(step)
+	return len(t.Out.Buf) > start && !discardWrongType(t, start)
 }
 
 func lmoveMany(t *saga.Tx, n int, replied func()) {
-	m, ok := readMove(t)
+	m, ok := parseListMove(t)
 	if ok {
-		m.many(t, n, replied)
+		m.moveMany(t, n, replied)
 		return
 	}
 	replied()
 	for range n - 1 {
-		_, _ = readMove(t)
+		_, _ = parseListMove(t)
 		replied()
 	}
 }
 
 func rpoplpushMany(t *saga.Tx, n int, replied func()) {
 	m := listMove{rightEnd, leftEnd}
-	m.many(t, n, replied)
+	m.moveMany(t, n, replied)
 }
 
 // many moves an element n times, as long as there are any.
-func (m *listMove) many(t *saga.Tx, n int, replied func()) {
+func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	src, dst := t.Args[1], t.Args[2]
 	first, last := "0", strconv.Itoa(n-1)
 	if m.from == rightEnd {
@@ -189,7 +189,7 @@ func (m *listMove) many(t *saga.Tx, n int, replied func()) {
 		steps[2*i+1] = saga.Step{Cmd: t.Find(m.from.pop), Args: [][]byte{nil, src}, Key: 1}
 	}
 	if len(steps) > 0 {
-		t.Finish(steps)
+		t.DoAtPrepare(steps)
 	}
 	for i := range n {
 		switch {

@@ -62,21 +62,21 @@ var blmpopSpec = command.Spec{
 const errPopCount reply.Error = "ERR count should be greater than 0"
 
 func lmpop(t *saga.Tx) {
-	p, ok := readPop(t, 1)
+	p, ok := parseListPop(t, 1)
 	if ok && !p.try(t) {
 		t.Out.NullArray()
 	}
 }
 
 func blmpop(t *saga.Tx) {
-	if p, ok := readPop(t, 2); ok {
-		p.block(t, 1)
+	if p, ok := parseListPop(t, 2); ok {
+		p.popOrBlock(t, 1)
 	}
 }
 
 // readPop reads "numkeys key ... LEFT|RIGHT [COUNT n]" from argument i on, or
 // writes the error.
-func readPop(t *saga.Tx, i int) (p listPop, ok bool) {
+func parseListPop(t *saga.Tx, i int) (p listPop, ok bool) {
 	n, ok := num.ParseInt(t.Args[i])
 	if !ok || n < 1 {
 		t.Out.Error(reply.ErrNumKeys)
@@ -88,14 +88,14 @@ func readPop(t *saga.Tx, i int) (p listPop, ok bool) {
 		return p, false
 	}
 	p.keys = rest[:n]
-	if p.at, ok = readEnd(t, i+1+int(n)); !ok {
+	if p.end, ok = parseListEnd(t, i+1+int(n)); !ok {
 		return p, false
 	}
-	return p, p.readCount(t, rest[n+1:])
+	return p, p.parseCount(t, rest[n+1:])
 }
 
 // readCount reads what may follow LEFT or RIGHT, or writes the error.
-func (p *listPop) readCount(t *saga.Tx, opts [][]byte) bool {
+func (p *listPop) parseCount(t *saga.Tx, opts [][]byte) bool {
 	p.count = []byte("1")
 	if len(opts) == 0 {
 		return true

@@ -85,9 +85,9 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	for _, arg := range strings.Fields(line) {
 		args = append(args, []byte(arg))
 	}
-	info, refusal := n.env.Table.Resolve(args)
-	if refusal != "" {
-		n.t.Fatal(refusal)
+	info, errReply := n.env.Table.Resolve(args)
+	if errReply != "" {
+		n.t.Fatal(errReply)
 	}
 	var why *saga.Blocked
 	out := &reply.Writer{Proto: n.proto}
@@ -140,13 +140,13 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 		if why.Timeout != 2500 || string(why.TimedOut) != "*-1\r\n" || why.DB != 0 {
 			t.Errorf("%s: %d ms, then %q, db %d", c.line, why.Timeout, why.TimedOut, why.DB)
 		}
-		var answers []string
-		why.Waiter.Claim = func() bool { return len(answers) == 0 }
-		why.Waiter.Done = func(b []byte) { answers = append(answers, strings.ReplaceAll(string(b), "\r\n", " ")) }
+		var replies []string
+		why.Waiter.Claim = func() bool { return len(replies) == 0 }
+		why.Waiter.Done = func(b []byte) { replies = append(replies, strings.ReplaceAll(string(b), "\r\n", " ")) }
 		n.do(c.push)
 		n.do("RPUSH k3 other")
-		if want := []string{c.want}; !slices.Equal(answers, want) {
-			t.Errorf("%s: answers %q, want %q", c.line, answers, want)
+		if want := []string{c.want}; !slices.Equal(replies, want) {
+			t.Errorf("%s: answers %q, want %q", c.line, replies, want)
 		}
 		n.expect("LRANGE k2 0 -1", c.left)
 		n.expect("LLEN k3", ":1")
@@ -232,7 +232,7 @@ func TestTimeouts(t *testing.T) {
 		{strings.Repeat("9", 400), bad, reply.ErrTimeoutNeg},
 	} {
 		out := &reply.Writer{}
-		ms, ok := readTimeout(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out}, 0)
+		ms, ok := timeoutArg(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out}, 0)
 		if !ok {
 			ms = bad
 		}
@@ -254,12 +254,12 @@ func BenchmarkMoveElement(b *testing.B) {
 	}
 	out := &reply.Writer{}
 	call := saga.Call{Cmd: n.env.Find("lmove"), Now: n.now, Out: out}
-	there := [][]byte{nil, []byte("a"), []byte("b"), []byte("LEFT"), []byte("RIGHT")}
+	exists := [][]byte{nil, []byte("a"), []byte("b"), []byte("LEFT"), []byte("RIGHT")}
 	back := [][]byte{nil, []byte("b"), []byte("a"), []byte("LEFT"), []byte("RIGHT")}
 	b.ReportAllocs()
 	for b.Loop() {
 		out.Buf = out.Buf[:0]
-		call.Args = there
+		call.Args = exists
 		n.runner.Inline(&call)
 		call.Args = back
 		n.runner.Inline(&call)

@@ -16,7 +16,7 @@ const maxTimeout = math.MaxInt64 / int64(time.Millisecond)
 // readTimeout reads argument i, seconds with a fraction, as milliseconds rounded
 // up; 0 is no timeout. Otherwise it writes the error. What an int64 of
 // milliseconds cannot hold is "negative", as it becomes in Redis.
-func readTimeout(t *saga.Tx, i int) (ms int64, ok bool) {
+func timeoutArg(t *saga.Tx, i int) (ms int64, ok bool) {
 	if ms, ok = parseTimeout(t.Args[i]); !ok {
 		t.Out.Error(reply.ErrTimeoutNum)
 		return 0, false
@@ -33,7 +33,7 @@ func parseTimeout(text []byte) (ms int64, ok bool) {
 	if n, isInt := num.ParseInt(text); isInt && n <= math.MaxInt64/1000 {
 		return max(n, -1) * 1000, true // a double would round it
 	}
-	seconds, ok := readSeconds(text)
+	seconds, ok := parseSeconds(text)
 	wait := math.Ceil(seconds * 1000)
 	if wait < 0 || wait >= math.MaxInt64 {
 		wait = -1
@@ -43,7 +43,7 @@ func parseTimeout(text []byte) (ms int64, ok bool) {
 
 // readSeconds reads a number that Redis reads as a long double. Of what only that
 // can hold the size matters, not the digits.
-func readSeconds(text []byte) (seconds float64, ok bool) {
+func parseSeconds(text []byte) (seconds float64, ok bool) {
 	if seconds, ok = num.ParseFloat(text); ok {
 		return seconds, true
 	}

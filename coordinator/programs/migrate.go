@@ -69,7 +69,7 @@ const (
 	// migrateTimeout is how long the target may take for an answer unless MIGRATE says it.
 	migrateTimeout = time.Second
 	// migratePart is from how many bytes on keys are sent before more are read.
-	migratePart = 1 << 20
+	migrateFlushBytes = 1 << 20
 )
 
 // migration is one run of MIGRATE. The saga has the keys locked until the target has answered. As the program waits
@@ -82,39 +82,39 @@ type migration struct {
 	keys          [][]byte
 	timeout       time.Duration
 
-	peer     io.ReadWriteCloser // nil: no key was found yet
-	answers  *bufio.Reader
-	out      reply.Writer
-	greeting int      // how many answers come before those for keys
-	unknown  bool     // one of them was an error, so that keys may be in another database
-	sent     [][]byte // keys without an answer
-	moved    [][]byte
-	refusal  reply.Error
+	conn         io.ReadWriteCloser // nil: no key was found yet
+	replies      *bufio.Reader
+	out          reply.Writer
+	setupReplies int      // how many answers come before those for keys
+	setupFailed  bool     // one of them was an error, so that keys may be in another database
+	sent         [][]byte // keys without an answer
+	moved        [][]byte
+	errReply     reply.Error
 }
 
 func migrate(t *saga.Tx) {
 	m := migration{t: t, out: reply.Writer{Proto: reply.RESP2}}
-	if refusal := m.parse(); refusal != "" {
-		t.Out.Error(refusal)
+	if errReply := m.parse(); errReply != "" {
+		t.Out.Error(errReply)
 		return
 	}
 	m.run()
-	if m.peer != nil {
-		_ = m.peer.Close()
+	if m.conn != nil {
+		_ = m.conn.Close()
 	}
 	steps := make([]saga.Step, 0, len(m.moved))
 	for _, key := range m.moved {
 		steps = append(steps, saga.Step{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1})
 	}
 	switch {
-	case m.refusal != "":
-		t.Out.Error(m.refusal)
-	case m.peer == nil:
+	case m.errReply != "":
+		t.Out.Error(m.errReply)
+	case m.conn == nil:
 		t.Out.Simple("NOKEY")
 	default:
 		t.Out.OK()
 	}
-	t.Finish(steps)
+	t.DoAtPrepare(steps)
 }
 
 func (m *migration) parse() reply.Error {
@@ -157,42 +157,42 @@ func (m *migration) parse() reply.Error {
 // run sends all keys that are there, until the connection fails.
 func (m *migration) run() {
 	for _, key := range m.keys {
-		payload, life, there := dumped(m.t, key)
-		if !there {
+		payload, ttl, exists := dumpPayload(m.t, key)
+		if !exists {
 			continue
 		}
-		if m.peer == nil && !m.connect() {
+		if m.conn == nil && !m.connect() {
 			return
 		}
-		args := [][]byte{[]byte("RESTORE"), key, num.AppendInt(nil, life), payload}
+		args := [][]byte{[]byte("RESTORE"), key, num.AppendInt(nil, ttl), payload}
 		if m.replace {
 			args = append(args, []byte("REPLACE"))
 		}
 		m.write(args...)
 		m.sent = append(m.sent, key)
-		if len(m.out.Buf) >= migratePart && !m.exchange() {
+		if len(m.out.Buf) >= migrateFlushBytes && !m.flush() {
 			return
 		}
 	}
-	if m.peer != nil {
-		m.exchange()
+	if m.conn != nil {
+		m.flush()
 	}
 }
 
 func (m *migration) connect() bool {
-	m.t.Way().LeaveLoop()
-	peer, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
+	m.t.Mode().LeaveLoop()
+	conn, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
 	if err != nil {
-		m.refusal = errMigrateConnect
+		m.errReply = errMigrateConnect
 		return false
 	}
-	m.peer, m.answers = peer, bufio.NewReader(peer)
+	m.conn, m.replies = conn, bufio.NewReader(conn)
 	if m.auth != nil {
 		m.write(m.auth...)
-		m.greeting++
+		m.setupReplies++
 	}
 	m.write([]byte("SELECT"), m.t.Args[4])
-	m.greeting++
+	m.setupReplies++
 	return true
 }
 
@@ -204,24 +204,24 @@ func (m *migration) write(args ...[]byte) {
 }
 
 // exchange sends what was written and takes the answers; false: the connection has failed.
-func (m *migration) exchange() bool {
-	_, err := m.peer.Write(m.out.Buf)
+func (m *migration) flush() bool {
+	_, err := m.conn.Write(m.out.Buf)
 	if m.out.Buf = m.out.Buf[:0]; err != nil {
 		return m.fail(errMigrateWrite)
 	}
-	for ; m.greeting > 0; m.greeting-- {
-		ok, alive := m.answer()
+	for ; m.setupReplies > 0; m.setupReplies-- {
+		ok, alive := m.readReply()
 		if !alive {
 			return false
 		}
-		m.unknown = m.unknown || !ok
+		m.setupFailed = m.setupFailed || !ok
 	}
 	for _, key := range m.sent {
-		ok, alive := m.answer()
+		ok, alive := m.readReply()
 		if !alive {
 			return false
 		}
-		if ok && !m.unknown && !m.copy {
+		if ok && !m.setupFailed && !m.copy {
 			m.moved = append(m.moved, key)
 		}
 	}
@@ -230,23 +230,23 @@ func (m *migration) exchange() bool {
 }
 
 // answer reads an answer. ok tells that it is no error, alive that there is one.
-func (m *migration) answer() (ok, alive bool) {
-	line, err := m.answers.ReadSlice('\n')
+func (m *migration) readReply() (ok, alive bool) {
+	line, err := m.replies.ReadSlice('\n')
 	if err != nil {
 		return false, m.fail(errMigrateRead)
 	}
 	if line[0] != '-' {
 		return true, true
 	}
-	if m.refusal == "" {
-		m.refusal = reply.Error("ERR Target instance replied with error: " + strings.TrimRight(string(line[1:]), "\r\n"))
+	if m.errReply == "" {
+		m.errReply = reply.Error("ERR Target instance replied with error: " + strings.TrimRight(string(line[1:]), "\r\n"))
 	}
 	return false, true
 }
 
-func (m *migration) fail(why reply.Error) bool {
-	if m.refusal == "" {
-		m.refusal = why
+func (m *migration) fail(errReply reply.Error) bool {
+	if m.errReply == "" {
+		m.errReply = errReply
 	}
 	return false
 }

@@ -104,9 +104,9 @@ func topLevel(rows []*command.Spec) (top []*command.Spec) {
 // spaces for line breaks.
 func (n *localNode) do(line string) string {
 	n.t.Helper()
-	words := strings.Fields(line)
-	args := make([][]byte, len(words))
-	for i, w := range words {
+	fields := strings.Fields(line)
+	args := make([][]byte, len(fields))
+	for i, w := range fields {
 		if w != `""` {
 			args[i] = []byte(w)
 		}
@@ -117,10 +117,10 @@ func (n *localNode) do(line string) string {
 func (n *localNode) run(args [][]byte) string {
 	n.t.Helper()
 	out := &reply.Writer{Proto: n.proto}
-	info, refusal := n.env.Table.Resolve(args)
+	info, errReply := n.env.Table.Resolve(args)
 	switch {
-	case refusal != "":
-		out.Error(refusal)
+	case errReply != "":
+		out.Error(errReply)
 	case info.Route == command.RouteSingle:
 		n.single(info, args, out)
 	default:
@@ -172,9 +172,9 @@ func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 		for _, w := range strings.Fields(line) {
 			args = append(args, []byte(w))
 		}
-		info, refusal := n.env.Table.Resolve(args)
-		if refusal != "" {
-			n.t.Fatalf("%s: %s", line, refusal)
+		info, errReply := n.env.Table.Resolve(args)
+		if errReply != "" {
+			n.t.Fatalf("%s: %s", line, errReply)
 		}
 		call.Queue = append(call.Queue, saga.Queued{Cmd: info, Args: args})
 	}

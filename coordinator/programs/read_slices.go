@@ -20,13 +20,13 @@ var longReadSpec = command.Spec{
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSaga,
 }
 
-var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, Shares: always}}
+var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, SharesLocks: alwaysShared}}
 
 func longRead(t *saga.Tx) {
-	t.Way().LeaveLoop()
+	t.Mode().LeaveLoop()
 	part := reply.Writer{Proto: t.Out.Proto}
-	most := num.AppendInt(nil, int64(t.Env().Slices.Slice))
-	args := append([][]byte{nil, t.Args[1], zero, most, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
+	limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep))
+	args := append([][]byte{nil, t.Args[1], zero, limit, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
 	for next := uint64(1); next != 0; {
 		part.Buf = nil
 		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}

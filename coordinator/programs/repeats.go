@@ -72,7 +72,7 @@ const maxRepeatedElements = 1 << 20
 const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys"
 
 // repeatsTooMuch reports whether the inputs, whose sizes are known, exceed maxRepeatedElements.
-func (q *zsetQuery) repeatsTooMuch() bool {
+func (q *zsetQuery) exceedsRepeatLimit() bool {
 	var repeated, distinct int64
 	for i := range q.inputs {
 		if in := &q.inputs[i]; in.repeat {

@@ -38,11 +38,11 @@ func TestRoundTrips(t *testing.T) {
 			args = append(args, []byte(w))
 		}
 		d := n.byMessages(engine.SagaID(i+1), args)
-		rounds, most := slices.IndexFunc(d.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
+		rounds, limit := slices.IndexFunc(d.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
 		if n.env.Table.Lookup(args[0]).Flags&command.ReadOnly != 0 {
-			most = 1
+			limit = 1
 		}
-		if rounds > most {
+		if rounds > limit {
 			t.Errorf("%s: %q, and the reply %s", line, d.kinds, d.reply)
 		}
 	}

@@ -17,7 +17,7 @@ func TestScanByMessages(t *testing.T) {
 		n.do(fmt.Sprint("SET key", i, " 1"))
 	}
 	for count := 1; count <= 2*keys; count *= 2 {
-		met := map[string]bool{}
+		visited := map[string]bool{}
 		for cursor, page := "0", 1; page == 1 || cursor != "0"; page++ {
 			reply := n.byMessages(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
 			args := strings.Fields(reply) // *2 $n cursor *n, and $n before each name
@@ -26,14 +26,14 @@ func TestScanByMessages(t *testing.T) {
 				t.Errorf("COUNT %d gives %d keys", count, found)
 			}
 			for i := 5; i < len(args); i += 2 {
-				if met[args[i]] {
+				if visited[args[i]] {
 					t.Errorf("COUNT %d: %s comes twice", count, args[i])
 				}
-				met[args[i]] = true
+				visited[args[i]] = true
 			}
 		}
-		if len(met) != keys {
-			t.Errorf("COUNT %d gives %d keys in all", count, len(met))
+		if len(visited) != keys {
+			t.Errorf("COUNT %d gives %d keys in all", count, len(visited))
 		}
 	}
 }

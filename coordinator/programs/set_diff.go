@@ -53,7 +53,7 @@ var sdiffstoreSpec = command.Spec{
 
 func sdiff(t *saga.Tx) {
 	if len(t.Args) == 2 {
-		wholeSet(t)
+		replyWithSet(t)
 		return
 	}
 	if members, ok := difference(t, t.Args[1:]); ok {
@@ -87,12 +87,12 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 			sum += other.size
 		}
 	}
-	members = first.all(t)
+	members = first.readAll(t)
 	// Reading a member of another set and indexing it costs about twice as much
 	// as looking up one of the first set; the last lookup is always needed.
 	longMembers := len(others) > fewLookups && sum*lookupBytesPerElement < int64(len(others))*int64(len(members))
 	if longMembers || 2*sum < int64(len(others)-1)*first.size {
-		return subtractRead(t, members, others), true
+		return subtractByReading(t, members, others), true
 	}
 	// The larger a set is, the more it is likely to take away.
 	slices.SortStableFunc(others, func(a, b setInput) int { return cmp.Compare(b.size, a.size) })
@@ -107,19 +107,19 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 
 // subtractRead reads the other sets whole and takes them away from members in
 // one pass: for many sets that are small beside the first.
-func subtractRead(t *saga.Tx, members set.Members, others []setInput) set.Members {
-	total := sizeOf(others)
+func subtractByReading(t *saga.Tx, members set.Members, others []setInput) set.Members {
+	total := totalMembers(others)
 	readSets(t, others, total)
-	taken := set.NewBuilder(nil, total)
+	excluded := set.NewBuilder(nil, total)
 	index := newMemberIndex(t, total)
 	for i := range others {
-		index.addAll(&taken, others[i].members)
+		index.addAll(&excluded, others[i].members)
 	}
 	r := members.Parse()
 	left := set.NewBuilder(nil, r.Left)
 	for r.Left > 0 {
 		member, encoded := r.Next()
-		if bucket, _ := index.find(taken.Bytes(), member, encoded); *bucket == 0 {
+		if bucket, _ := index.find(excluded.Bytes(), member, encoded); *bucket == 0 {
 			left.Add(encoded)
 		}
 	}

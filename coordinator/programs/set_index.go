@@ -23,21 +23,21 @@ const offsetBits = 40
 
 // newMemberIndex returns an index that has room for n members.
 func newMemberIndex(t *saga.Tx, n int) memberIndex {
-	buckets := bucketsOf(t, n)
+	buckets := emptyBuckets(t, n)
 	return memberIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
 }
 
 // bucketsOf returns free buckets for an index of n things, which are at most half full. The next call uses them again.
-func bucketsOf(t *saga.Tx, n int) []uint64 {
+func emptyBuckets(t *saga.Tx, n int) []uint64 {
 	size := 1 << bits.Len(uint(2*n))
-	if size > keptIndex {
+	if size > maxReusedBuckets {
 		return make([]uint64, size)
 	}
 	return t.Index(size)
 }
 
 // keptIndex is the largest index whose memory is kept.
-const keptIndex = 4096
+const maxReusedBuckets = 4096
 
 // find returns the bucket of a member of the array at base, or the free one for it, and the member's tag.
 func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag uint64) {
@@ -68,7 +68,7 @@ func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 }
 
 // addFrom indexes members where they are, for find with their array as its base.
-func (x *memberIndex) addFrom(members set.Members) {
+func (x *memberIndex) indexInPlace(members set.Members) {
 	for r := members.Parse(); r.Left > 0; {
 		at := len(members) - len(r.Rest())
 		member, encoded := r.Next()
@@ -79,7 +79,7 @@ func (x *memberIndex) addFrom(members set.Members) {
 }
 
 // addOthers is addAll for the last set, whose members differ from each other.
-func (x *memberIndex) addOthers(b *set.Builder, members set.Members) {
+func (x *memberIndex) appendMissing(b *set.Builder, members set.Members) {
 	r := members.Parse()
 	if b.Len == 0 {
 		b.AddAll(r.Left, r.Rest())

@@ -82,16 +82,16 @@ const (
 
 func sinter(t *saga.Tx) {
 	if len(t.Args) == 2 {
-		wholeSet(t)
+		replyWithSet(t)
 		return
 	}
-	if sets, ok := bySize(t, t.Args[1:]); ok {
+	if sets, ok := setsBySize(t, t.Args[1:]); ok {
 		writeMembers(t, intersection(t, sets))
 	}
 }
 
 func sinterstore(t *saga.Tx) {
-	if sets, ok := bySize(t, t.Args[2:]); ok {
+	if sets, ok := setsBySize(t, t.Args[2:]); ok {
 		storeMembers(t, intersection(t, sets))
 	}
 }
@@ -101,7 +101,7 @@ func sintercard(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	sets, ok := bySize(t, keys)
+	sets, ok := setsBySize(t, keys)
 	if !ok {
 		return
 	}
@@ -148,7 +148,7 @@ func parseIntercard(t *saga.Tx) (keys [][]byte, limit int64, ok bool) {
 
 // bySize returns the sets at keys without repetitions, the smallest first; of sets of one size, in the order of names. None
 // are returned if a set is empty. ok is false, and the error is written, if a key holds another type.
-func bySize(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
+func setsBySize(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	sets, ok = measureSets(t, distinctKeys(keys))
 	if !ok || slices.ContainsFunc(sets, func(in setInput) bool { return in.size == 0 }) {
 		return nil, ok
@@ -165,7 +165,7 @@ func intersection(t *saga.Tx, sets []setInput) set.Members {
 	if len(sets) == 0 {
 		return noMembers
 	}
-	return filterAll(t, sets[0].all(t), sets[1:])
+	return filterAll(t, sets[0].readAll(t), sets[1:])
 }
 
 // filterAll returns those of members that all sets have.
@@ -188,7 +188,7 @@ const intercardChunk = 1000
 func limitedCard(t *saga.Tx, sets []setInput, limit int64) (n int64) {
 	cursor, count := []byte("0"), min(intercardChunk, 2*limit)
 	for {
-		b := t.Ask(t.Find("sscan"), nil, sets[0].key, cursor, []byte("COUNT"), num.AppendInt(nil, count))
+		b := t.DoOne(t.Find("sscan"), nil, sets[0].key, cursor, []byte("COUNT"), num.AppendInt(nil, count))
 		_, b = reply.Parse(b)
 		next, b := reply.Parse(b)
 		r := filterAll(t, b, sets[1:]).Parse()

@@ -38,7 +38,7 @@ func smove(t *saga.Tx) {
 	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: [][]byte{engine.InternalLookup, destination}, Key: 1}
 	t.Do(steps)
 	has, other := steps[0].Reply, steps[1].Reply
-	if !setReplied(t, has) {
+	if !checkStepReply(t, has) {
 		return
 	}
 	if other[0] == '-' { // which does not matter where there is no source
@@ -46,7 +46,7 @@ func smove(t *saga.Tx) {
 			t.Out.Int(0)
 			return
 		}
-		setReplied(t, other)
+		checkStepReply(t, other)
 		return
 	}
 	v, _ := reply.Parse(has)
@@ -54,7 +54,7 @@ func smove(t *saga.Tx) {
 		steps = t.Steps(2)
 		steps[0] = saga.Step{Cmd: t.Find("srem"), Args: [][]byte{nil, source, member}, Key: 1}
 		steps[1] = saga.Step{Cmd: t.Find("sadd"), Args: [][]byte{nil, destination, member}, Key: 1}
-		t.Finish(steps)
+		t.DoAtPrepare(steps)
 	}
 	t.Out.Int(v.Int)
 }

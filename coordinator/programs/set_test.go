@@ -222,7 +222,7 @@ func TestMemberIndex(t *testing.T) {
 	}
 	x.addAll(&b, set.Members(all))
 	x.addAll(&b, set.Members(all))
-	x.addOthers(&b, set.Members("*2\r\n$2\r\nxx\r\n$2\r\nxy\r\n"))
+	x.appendMissing(&b, set.Members("*2\r\n$2\r\nxx\r\n$2\r\nxy\r\n"))
 	want := strings.Replace(all, "*15", "*16", 1) + "$2\r\nxy\r\n"
 	if got := string(b.End('*')); got != want {
 		t.Errorf("got %q, want %q", got, want)

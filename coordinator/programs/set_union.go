@@ -54,7 +54,7 @@ var sunionstoreSpec = command.Spec{
 
 func sunion(t *saga.Tx) {
 	if len(t.Args) == 2 {
-		wholeSet(t)
+		replyWithSet(t)
 		return
 	}
 	if sets, ok := openSets(t, distinctKeys(t.Args[1:])); ok {
@@ -67,10 +67,10 @@ func sunionstore(t *saga.Tx) {
 	sets, ok := openSets(t, distinctKeys(keys))
 	switch {
 	case !ok:
-	case t.Way().Long(sizeOf(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
-		union := slicedSet{t: t, key: to} // which finds what comes twice
+	case t.Mode().NeedsSlicing(totalMembers(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
+		union := chunkedSetWriter{t: t, key: to} // which finds what comes twice
 		for i := range sets {
-			sets[i].slices(t, union.add)
+			sets[i].eachChunk(t, union.add)
 		}
 		t.Out.Int(union.size)
 	default:
@@ -82,37 +82,37 @@ func sunionstore(t *saga.Tx) {
 
 // sortedMost is up to how many members integers are sorted, which is about
 // where Redis's union is an intset.
-const sortedMost = 1024
+const maxSortedUnion = 1024
 
 // writeUnion writes what the sets have together: integers, if not
 // many, ascending; else in the order of sets, the largest set last, because what
 // comes last need not be indexed.
 func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
-	total, most, largest := 0, 0, 0
-	readSets(t, sets, sizeOf(sets))
+	total, limit, largest := 0, 0, 0
+	readSets(t, sets, totalMembers(sets))
 	for i := range sets {
 		r := sets[i].members.Parse()
 		total += r.Left
-		if r.Left > most {
-			most, largest = r.Left, i
+		if r.Left > limit {
+			limit, largest = r.Left, i
 		}
 	}
-	if total <= sortedMost && writeSortedUnion(w, sets, total) {
+	if total <= maxSortedUnion && writeSortedUnion(w, sets, total) {
 		return
 	}
 	found := set.NewBuilder(slices.Grow(w.Buf, len(sets[largest].members)), total)
-	index := newMemberIndex(t, total-most)
+	index := newMemberIndex(t, total-limit)
 	for i := range sets {
 		if i != largest {
 			index.addAll(&found, sets[i].members)
 		}
 	}
-	index.addOthers(&found, sets[largest].members)
-	w.Buf = found.End(setKind(w))
+	index.appendMissing(&found, sets[largest].members)
+	w.Buf = found.End(setTypeByte(w))
 }
 
 // setKind is the type byte of a set's header.
-func setKind(w *reply.Writer) byte {
+func setTypeByte(w *reply.Writer) byte {
 	if w.Resp3() {
 		return '~'
 	}

@@ -15,11 +15,11 @@ import (
 const (
 	// sortPart is how many elements SORT reads, or looks up keys for, in one round. That takes a shard a few
 	// milliseconds at most.
-	sortPart = 1 << 14
+	sortChunk = 1 << 14
 	// sortLoop is how many elements and keys a SORT may have while it runs on an event loop, or owns its shards.
-	sortLoop = 1 << 15
+	maxInlineSort = 1 << 15
 	// storePart is about how many bytes of a list are stored in one step.
-	storePart = 1 << 20
+	storeChunkBytes = 1 << 20
 )
 
 const errSortScores reply.Error = "ERR One or more scores can't be converted into double"
@@ -27,13 +27,13 @@ const errSortScores reply.Error = "ERR One or more scores can't be converted int
 // sorting is one run of SORT. It reads the elements, then the keys of BY for all of them, and then the keys of
 // GET for the elements that are in the reply. If that is all elements, and they are few, it reads the keys of
 // BY and GET in one round.
-type sorting struct {
-	t    *saga.Tx
-	room *sortRoom
+type sorter struct {
+	t       *saga.Tx
+	scratch *sortScratch
 	sortQuery
 	elements reply.Writer // bulk strings
-	at       []int        // where each begins
-	order    []ranked     // nil: they keep their order
+	offsets  []int        // where each begins
+	order    []sortItem   // nil: they keep their order
 	found    reply.Writer // values that the last round has found
 	excess   int          // see sortLookupBytes
 }
@@ -43,17 +43,17 @@ func sortElements(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	room := takeSortRoom()
-	s := &sorting{
-		t: t, room: room, sortQuery: q, at: room.at[:0],
-		elements: reply.Writer{Proto: reply.RESP2, Buf: room.elements[:0]}, found: reply.Writer{Proto: reply.RESP2, Buf: room.found[:0]},
+	scratch := getSortScratch()
+	s := &sorter{
+		t: t, scratch: scratch, sortQuery: q, offsets: scratch.at[:0],
+		elements: reply.Writer{Proto: reply.RESP2, Buf: scratch.elements[:0]}, found: reply.Writer{Proto: reply.RESP2, Buf: scratch.found[:0]},
 	}
 	s.run()
-	room.at, room.elements, room.found = s.at, s.elements.Buf, s.found.Buf
-	keepSortRoom(room) // not after a panic
+	scratch.at, scratch.elements, scratch.found = s.offsets, s.elements.Buf, s.found.Buf
+	putSortScratch(scratch) // not after a panic
 }
 
-func (s *sorting) run() {
+func (s *sorter) run() {
 	t := s.t
 	if !s.load() {
 		return
@@ -62,94 +62,94 @@ func (s *sorting) run() {
 	if len(s.gets) > 1 {
 		t.Require((end - from) * len(s.gets) * len("$-1\r\n"))
 	}
-	gets := lookups(nil, s.gets)
-	together := s.by != nil && !s.unsorted && len(s.at) <= sortPart && end-from == len(s.at)
-	if !s.unsorted && !s.rank(from, end, gets, together) {
+	gets := planLookups(nil, s.gets)
+	singleRound := s.by != nil && !s.unsorted && len(s.offsets) <= sortChunk && end-from == len(s.offsets)
+	if !s.unsorted && !s.rank(from, end, gets, singleRound) {
 		t.Out.Error(errSortScores)
 		return
 	}
-	var out sortOutcome = &sortReply{t.Out}
+	var out sortOutput = &sortReply{t.Out}
 	if s.store != nil {
 		out = &sortStore{t: t, key: s.store, limited: len(s.gets) > 0}
 	}
 	out.begin((end - from) * max(1, len(s.gets)))
-	if len(gets) == 0 || together {
+	if len(gets) == 0 || singleRound {
 		s.write(out, gets, from, end, func(_, element int) int { return element })
 	} else {
-		for part := from; part < end && !t.Out.Exceeded(); part += sortPart {
-			to := min(part+sortPart, end)
-			s.look(gets, to-part, func(i int) int { return s.element(part + i) })
-			s.write(out, gets, part, to, func(place, _ int) int { return place - part })
+		for part := from; part < end && !t.Out.Exceeded(); part += sortChunk {
+			to := min(part+sortChunk, end)
+			s.fetch(gets, to-part, func(i int) int { return s.element(part + i) })
+			s.write(out, gets, part, to, func(pos, _ int) int { return pos - part })
 		}
 	}
 	out.end()
 }
 
 // load reads the elements, and adapts the query to their type. false: it has replied with an error.
-func (s *sorting) load() bool {
+func (s *sorter) load() bool {
 	t := s.t
-	skip, count, down := int64(0), int64(-1), int64(0)
+	skip, count, reverse := int64(0), int64(-1), int64(0)
 	if s.unsorted { // of a list or sorted set only the window needs to be read
 		if skip, count = s.skip, s.count; s.desc {
-			down = 1
+			reverse = 1
 		}
 	}
-	most := max(1, sortLoop/(1+s.lookups()))
+	limit := max(1, maxInlineSort/(1+s.lookupsPerElement()))
 	arg := func(n int64) []byte { return num.AppendInt(nil, n) }
 	for next := int64(0); ; {
 		step := []saga.Step{{
 			Cmd: t.Find(sort.ElementsStep), Key: 1,
-			Args: [][]byte{nil, t.Args[1], arg(next), arg(int64(min(most, sortPart))), arg(skip), arg(count), arg(down)},
+			Args: [][]byte{nil, t.Args[1], arg(next), arg(int64(min(limit, sortChunk))), arg(skip), arg(count), arg(reverse)},
 		}}
 		t.DoIn(&s.elements, step)
-		answer := step[0].Reply
-		if len(answer) == 0 {
+		resp := step[0].Reply
+		if len(resp) == 0 {
 			return true
 		}
-		if !setReplied(t, answer) {
+		if !checkStepReply(t, resp) {
 			return false
 		}
-		part, elements := sort.ParseChunk(answer)
-		at := step[0].Offset() + len(answer) - len(elements)
-		s.at = slices.Grow(s.at, part.Elements)
+		part, elements := sort.ParseChunk(resp)
+		at := step[0].Offset() + len(resp) - len(elements)
+		s.offsets = slices.Grow(s.offsets, part.Elements)
 		for range part.Elements {
-			s.at = append(s.at, at)
+			s.offsets = append(s.offsets, at)
 			_, size := reply.Bulk(s.elements.Buf[at:])
 			at += size
 		}
 		if next = int64(part.Next); next == 0 {
-			s.suit(part.Kind)
+			s.adaptToType(part.Kind)
 			return true
 		}
-		t.Way().LeaveLoop()
+		t.Mode().LeaveLoop()
 	}
 }
 
 // lookups returns how many keys are looked for of each element.
-func (s *sorting) lookups() int {
+func (s *sorter) lookupsPerElement() int {
 	patterns := slices.Clone(s.gets)
 	if s.by != nil {
 		patterns = append(patterns, *s.by)
 	}
-	return len(lookups(nil, patterns))
+	return len(planLookups(nil, patterns))
 }
 
 // suit makes the query what it means for a value of this type: where nothing is sorted
 // a list or sorted set has been read as far as it is wanted, and a set, which has no
 // order of its own that others would find again, is sorted all the same for those.
-func (s *sorting) suit(kind keyspace.Kind) {
+func (s *sorter) adaptToType(kind keyspace.Kind) {
 	switch {
 	case !s.unsorted:
 	case kind != keyspace.Set:
 		s.skip, s.count = 0, -1
-	case s.store != nil || s.t.Way().Scripted():
+	case s.store != nil || s.t.Mode().Scripted():
 		s.unsorted, s.alpha, s.by = false, true, nil
 	}
 }
 
 // window returns the range of the order that is in the reply.
-func (s *sorting) window() (from, end int) {
-	n := int64(len(s.at))
+func (s *sorter) window() (from, end int) {
+	n := int64(len(s.offsets))
 	from, end = int(min(s.skip, n)), int(n)
 	if s.count >= 0 {
 		end = from + int(min(s.count, n-int64(from)))
@@ -158,37 +158,37 @@ func (s *sorting) window() (from, end int) {
 }
 
 // element returns the index of the element at a position of the order.
-func (s *sorting) element(place int) int {
+func (s *sorter) element(pos int) int {
 	if s.order == nil {
-		return place
+		return pos
 	}
-	return int(s.order[place].element)
+	return int(s.order[pos].element)
 }
 
-func (s *sorting) text(element int) []byte {
-	text, _ := reply.Bulk(s.elements.Buf[s.at[element]:])
+func (s *sorter) text(element int) []byte {
+	text, _ := reply.Bulk(s.elements.Buf[s.offsets[element]:])
 	return text
 }
 
 // write gives what is asked for of the places from … end to out. at tells by place
 // and element where in the list of a lookup it stands.
-func (s *sorting) write(out sortOutcome, looks []*lookup, from, end int, at func(place, element int) int) {
-	if s.store == nil && len(looks) > 0 {
+func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at func(pos, element int) int) {
+	if s.store == nil && len(plan) > 0 {
 		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))
 	}
-	for place := from; place < end; place++ {
-		element := s.element(place)
+	for pos := from; pos < end; pos++ {
+		element := s.element(pos)
 		if len(s.gets) == 0 {
-			out.add(bulkAt(&s.elements, s.at[element]))
+			out.add(bulkAt(&s.elements, s.offsets[element]))
 		}
 		for i := range s.gets {
 			switch get := &s.gets[i]; get.kind {
 			case patternElement:
-				out.add(bulkAt(&s.elements, s.at[element]))
-			case patternNothing:
+				out.add(bulkAt(&s.elements, s.offsets[element]))
+			case patternConstant:
 				out.add(nil, nil)
 			default:
-				out.add(get.in.value(&s.found, at(place, element), get.nth))
+				out.add(get.lookup.value(&s.found, at(pos, element), get.fieldIndex))
 			}
 		}
 	}
@@ -196,7 +196,7 @@ func (s *sorting) write(out sortOutcome, looks []*lookup, from, end int, at func
 
 // sortOutcome takes what SORT has found, n values, each as it is and encoded, nil if
 // there is none.
-type sortOutcome interface {
+type sortOutput interface {
 	begin(n int)
 	add(text, encoded []byte)
 	end()
@@ -231,7 +231,7 @@ type sortStore struct {
 
 func (o *sortStore) begin(n int) {
 	const usual = 8 // bytes
-	o.n, o.parts = n, []words.Packed{make(words.Packed, 0, min(n*usual, storePart))}
+	o.n, o.parts = n, []words.Packed{make(words.Packed, 0, min(n*usual, storeChunkBytes))}
 }
 
 func (o *sortStore) add(text, _ []byte) {
@@ -240,7 +240,7 @@ func (o *sortStore) add(text, _ []byte) {
 		o.bytes += len(text)
 	}
 	last := len(o.parts) - 1
-	if o.parts[last] = o.parts[last].Add(text); len(o.parts[last]) >= storePart {
+	if o.parts[last] = o.parts[last].Add(text); len(o.parts[last]) >= storeChunkBytes {
 		o.parts = append(o.parts, nil)
 	}
 }
@@ -249,11 +249,11 @@ func (o *sortStore) end() {
 	o.t.Out.Int(int64(o.n))
 	first := saga.Step{Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1}
 	if len(o.parts) == 1 {
-		o.t.Finish([]saga.Step{first})
+		o.t.DoAtPrepare([]saga.Step{first})
 		return
 	}
 	o.t.Do([]saga.Step{first})
 	for _, part := range o.parts[1:] {
-		o.t.Ask(o.t.Find(list.ExtendStep), nil, o.key, part)
+		o.t.DoOne(o.t.Find(list.ExtendStep), nil, o.key, part)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // ranked is an element, and the most of what decides on its place that fits into 8
 // bytes: those with smaller keys come first, and those with equal ones are compared.
-type ranked struct {
+type sortItem struct {
 	key     uint64
 	element uint32
 }
@@ -20,16 +20,16 @@ type ranked struct {
 // rank puts the elements into their order, as far as the places from … end need it; false:
 // one that is to be a number is none. It reads what BY names, and with together what
 // gets ask for, too.
-func (s *sorting) rank(from, end int, gets []*lookup, together bool) bool {
-	n := len(s.at)
-	order, spare := s.room.ranks(n)
+func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool {
+	n := len(s.offsets)
+	order, spare := s.scratch.items(n)
 	s.order = order
 	weights := make([][]byte, 0)
 	if s.alpha && s.by != nil {
 		weights = make([][]byte, n)
 	}
 	ok := true
-	take := func(element int, weight []byte) {
+	setWeight := func(element int, weight []byte) {
 		r := &s.order[element]
 		r.element = uint32(element)
 		if !s.alpha {
@@ -38,7 +38,7 @@ func (s *sorting) rank(from, end int, gets []*lookup, together bool) bool {
 			r.key = scoreKey(score)
 		} else {
 			if weight != nil && s.store == nil {
-				weight = cutZero(weight) // strcoll sees no more
+				weight = trimAtNUL(weight) // strcoll sees no more
 			}
 			r.key = textKey(weight)
 			if s.by != nil {
@@ -51,54 +51,54 @@ func (s *sorting) rank(from, end int, gets []*lookup, together bool) bool {
 	}
 	if s.by == nil {
 		for i := range n {
-			take(i, s.text(i))
+			setWeight(i, s.text(i))
 		}
 	} else {
-		s.weigh(take, gets, together)
+		s.fetchWeights(setWeight, gets, singleRound)
 	}
 	if !ok {
 		return false
 	}
-	sortRanked(s.order, spare)
-	s.settle(from, end, weights)
+	sortByKey(s.order, spare)
+	s.breakTies(from, end, weights)
 	return true
 }
 
 // weigh calls take with what BY names for each element.
-func (s *sorting) weigh(take func(element int, weight []byte), gets []*lookup, together bool) {
+func (s *sorter) fetchWeights(setWeight func(element int, weight []byte), gets []*sortLookup, singleRound bool) {
 	by := []sortPattern{*s.by}
-	if together {
-		looks := lookups(gets, by)
-		s.look(looks, len(s.at), func(i int) int { return i })
-		for i := range s.at {
-			weight, _ := by[0].in.value(&s.found, i, by[0].nth)
-			take(i, weight)
+	if singleRound {
+		plan := planLookups(gets, by)
+		s.fetch(plan, len(s.offsets), func(i int) int { return i })
+		for i := range s.offsets {
+			weight, _ := by[0].lookup.value(&s.found, i, by[0].fieldIndex)
+			setWeight(i, weight)
 		}
 		return
 	}
-	looks := lookups(nil, by)
-	for from := 0; from < len(s.at); from += sortPart {
+	plan := planLookups(nil, by)
+	for from := 0; from < len(s.offsets); from += sortChunk {
 		if from > 0 {
-			s.charge(sortPart, len(s.found.Buf)) // the weights of the previous round
+			s.charge(sortChunk, len(s.found.Buf)) // the weights of the previous round
 		}
-		n := min(sortPart, len(s.at)-from)
-		s.look(looks, n, func(i int) int { return from + i })
+		n := min(sortChunk, len(s.offsets)-from)
+		s.fetch(plan, n, func(i int) int { return from + i })
 		for i := range n {
-			weight, _ := looks[0].value(&s.found, i, 0)
-			take(from+i, weight)
+			weight, _ := plan[0].value(&s.found, i, 0)
+			setWeight(from+i, weight)
 		}
 	}
 }
 
 // settle compares the elements whose keys are equal.
-func (s *sorting) settle(from, end int, weights [][]byte) {
-	compare := func(a, b ranked) int {
+func (s *sorter) breakTies(from, end int, weights [][]byte) {
+	compare := func(a, b sortItem) int {
 		c := 0
 		switch {
 		case !s.alpha:
 			c = bytes.Compare(s.text(int(a.element)), s.text(int(b.element)))
 		case s.by == nil && s.store == nil:
-			c = bytes.Compare(cutZero(s.text(int(a.element))), cutZero(s.text(int(b.element))))
+			c = bytes.Compare(trimAtNUL(s.text(int(a.element))), trimAtNUL(s.text(int(b.element))))
 		case s.by == nil:
 			c = bytes.Compare(s.text(int(a.element)), s.text(int(b.element)))
 		default:
@@ -142,7 +142,7 @@ func sortScore(b []byte) (score float64, ok bool) {
 	if n, isInt := num.ParseInt(b); isInt {
 		return float64(n), true
 	}
-	b = cutZero(b)
+	b = trimAtNUL(b)
 	if len(b) == 0 {
 		return 0, true
 	}
@@ -170,13 +170,13 @@ func textKey(text []byte) uint64 {
 }
 
 // radixFrom is from how many elements on sortRanked goes digit by digit.
-const radixFrom = 256
+const minRadixSort = 256
 
 // sortRanked sorts by keys, with spare memory for as many. Elements with equal ones may
 // be in any order.
-func sortRanked(list, spare []ranked) {
-	if len(list) < radixFrom {
-		slices.SortFunc(list, func(a, b ranked) int { return cmp.Compare(a.key, b.key) })
+func sortByKey(list, spare []sortItem) {
+	if len(list) < minRadixSort {
+		slices.SortFunc(list, func(a, b sortItem) int { return cmp.Compare(a.key, b.key) })
 		return
 	}
 	var counts [8][256]uint32
@@ -196,9 +196,9 @@ func sortRanked(list, spare []ranked) {
 			count[i], at = at, at+n
 		}
 		for _, r := range from {
-			place := &count[byte(r.key>>shift)]
-			to[*place] = r
-			*place++
+			next := &count[byte(r.key>>shift)]
+			to[*next] = r
+			*next++
 		}
 		from, to = to, from
 	}

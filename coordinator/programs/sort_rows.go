@@ -11,8 +11,8 @@ import (
 )
 
 var sortCommands = []saga.Command{
-	{Spec: &sortSpec, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
-	{Spec: &sortRoSpec, Run: sortElements, Computes: true, Hurries: true, Anywhere: looksUp, Shares: storesNothing},
+	{Spec: &sortSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys, SharesLocks: sortIsReadOnly},
+	{Spec: &sortRoSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys, SharesLocks: sortIsReadOnly},
 }
 
 var sortSpec = command.Spec{
@@ -26,7 +26,7 @@ var sortSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
 	Keys: []command.KeySpec{
-		sortedKey, sortLookups,
+		sortSourceKey, sortPatternKeys,
 		{Access: command.OW | command.Update, Notes: "The key of STORE, which may stand anywhere among the options"},
 	},
 	Route: command.RouteSaga,
@@ -43,14 +43,14 @@ var sortRoSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
-	Keys:       []command.KeySpec{sortedKey, sortLookups},
+	Keys:       []command.KeySpec{sortSourceKey, sortPatternKeys},
 	Route:      command.RouteSaga,
 	Args:       sortArgs,
 }
 
 var (
-	sortedKey   = command.Key1(command.RO | command.Access)[0]
-	sortLookups = command.KeySpec{Access: command.RO | command.Access, Notes: "The keys of BY and GET, whose names are made of the elements"}
+	sortSourceKey   = command.Key1(command.RO | command.Access)[0]
+	sortPatternKeys = command.KeySpec{Access: command.RO | command.Access, Notes: "The keys of BY and GET, whose names are made of the elements"}
 )
 
 var sortArgs = []command.Arg{
@@ -105,7 +105,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			q.store = t.Args[i+1]
 			i++
 		case engine.IsKeyword(arg, "BY") && left >= 1:
-			by := readPattern(t.Args[i+1])
+			by := parseSortPattern(t.Args[i+1])
 			if by.kind == patternKeys && restricted {
 				t.Out.Error("ERR BY" + errSortDenied)
 				return q, false
@@ -121,7 +121,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 				t.Out.Error(errSortGets)
 				return q, false
 			}
-			q.gets = append(q.gets, readPattern(t.Args[i+1]))
+			q.gets = append(q.gets, parseSortPattern(t.Args[i+1]))
 			i++
 		default:
 			t.Out.Error(reply.ErrSyntax)
@@ -142,42 +142,42 @@ const errSortDenied reply.Error = " option of SORT denied due to insufficient AC
 // sortPattern is the argument of a BY or GET: the name of a key, around the element, and
 // perhaps a field of the hash there.
 type sortPattern struct {
-	kind          patternKind
-	before, after []byte
-	field         []byte // nil: the key is a string's
+	kind           patternKind
+	prefix, suffix []byte
+	field          []byte // nil: the key is a string's
 
-	in  *lookup // which reads the keys
-	nth int     // of its fields
+	lookup     *sortLookup // which reads the keys
+	fieldIndex int         // of its fields
 }
 
 type patternKind uint8
 
 const (
-	patternKeys    patternKind = iota
-	patternElement             // "#": the element itself
-	patternNothing             // it has no place for the element
+	patternKeys     patternKind = iota
+	patternElement              // "#": the element itself
+	patternConstant             // it has no place for the element
 )
 
 // readPattern splits a pattern as Redis does, which looks for its signs up to the first
 // zero byte only.
-func readPattern(b []byte) sortPattern {
-	text := cutZero(b)
+func parseSortPattern(b []byte) sortPattern {
+	text := trimAtNUL(b)
 	star := bytes.IndexByte(text, '*')
 	switch {
 	case string(text) == "#":
 		return sortPattern{kind: patternElement}
 	case star < 0:
-		return sortPattern{kind: patternNothing}
+		return sortPattern{kind: patternConstant}
 	}
-	p := sortPattern{before: b[:star], after: b[star+1:]}
+	p := sortPattern{prefix: b[:star], suffix: b[star+1:]}
 	if arrow := bytes.Index(text[star+1:], []byte("->")); arrow >= 0 && len(text) > star+1+arrow+len("->") {
-		p.after, p.field = p.after[:arrow], p.after[arrow+len("->"):]
+		p.suffix, p.field = p.suffix[:arrow], p.suffix[arrow+len("->"):]
 	}
 	return p
 }
 
 // cutZero returns what is before the first zero byte, which is where C's strings end.
-func cutZero(b []byte) []byte {
+func trimAtNUL(b []byte) []byte {
 	if end := bytes.IndexByte(b, 0); end >= 0 {
 		return b[:end]
 	}
@@ -185,12 +185,12 @@ func cutZero(b []byte) []byte {
 }
 
 // looksUp tells whether a SORT may look at other keys than those it names.
-func looksUp(args [][]byte) bool {
+func sortReadsOtherKeys(args [][]byte) bool {
 	return len(args) > 3 && bytes.IndexByte(bytes.Join(args[2:], nil), '*') >= 0
 }
 
 // storesNothing tells whether a SORT only reads.
-func storesNothing(args [][]byte) bool {
+func sortIsReadOnly(args [][]byte) bool {
 	for _, arg := range args[2:] {
 		if engine.IsKeyword(arg, "STORE") {
 			return false

@@ -13,12 +13,12 @@ import (
 // there are.
 func TestSortRanked(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		scores := rapid.SliceOfN(rapid.Float64(), 0, 3*radixFrom).Draw(t, "scores")
-		list := make([]ranked, len(scores))
+		scores := rapid.SliceOfN(rapid.Float64(), 0, 3*minRadixSort).Draw(t, "scores")
+		list := make([]sortItem, len(scores))
 		for i, score := range scores {
-			list[i] = ranked{scoreKey(score), uint32(i)}
+			list[i] = sortItem{scoreKey(score), uint32(i)}
 		}
-		sortRanked(list, make([]ranked, len(list)))
+		sortByKey(list, make([]sortItem, len(list)))
 		got := make([]float64, len(list))
 		for i, r := range list {
 			got[i] = scores[r.element]
@@ -44,17 +44,17 @@ func TestSortIsStable(t *testing.T) {
 func TestReadPattern(t *testing.T) {
 	for text, want := range map[string]sortPattern{
 		"#":         {kind: patternElement},
-		"":          {kind: patternNothing},
-		"a->b":      {kind: patternNothing},
-		"a\x00*":    {kind: patternNothing},
+		"":          {kind: patternConstant},
+		"a->b":      {kind: patternConstant},
+		"a\x00*":    {kind: patternConstant},
 		"*":         {},
-		"a*b":       {before: []byte("a"), after: []byte("b")},
-		"a*b->c":    {before: []byte("a"), after: []byte("b"), field: []byte("c")},
-		"a*->":      {before: []byte("a"), after: []byte("->")},
-		"a->*->b->": {before: []byte("a->"), field: []byte("b->")},
+		"a*b":       {prefix: []byte("a"), suffix: []byte("b")},
+		"a*b->c":    {prefix: []byte("a"), suffix: []byte("b"), field: []byte("c")},
+		"a*->":      {prefix: []byte("a"), suffix: []byte("->")},
+		"a->*->b->": {prefix: []byte("a->"), field: []byte("b->")},
 	} {
-		got := readPattern([]byte(text))
-		if got.kind != want.kind || string(got.before) != string(want.before) || string(got.after) != string(want.after) ||
+		got := parseSortPattern([]byte(text))
+		if got.kind != want.kind || string(got.prefix) != string(want.prefix) || string(got.suffix) != string(want.suffix) ||
 			string(got.field) != string(want.field) || cmp.Compare(len(got.field), 0) != cmp.Compare(len(want.field), 0) {
 			t.Errorf("%q is %+v", text, got)
 		}

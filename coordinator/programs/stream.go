@@ -9,7 +9,7 @@ import (
 
 // The commands on several streams, and those that have no key.
 var streamCommands = []saga.Command{
-	{Spec: &xreadSpec, Run: xread, Shares: onlyLooks},
+	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking},
 	{Spec: &xreadgroupSpec, Run: xreadgroup},
 	{Spec: &stream.XgroupHelpSpec, Run: xgroupHelp},
 	{Spec: &stream.XinfoHelpSpec, Run: xinfoHelp},
@@ -69,7 +69,7 @@ var xreadgroupSpec = command.Spec{
 }
 
 // onlyLooks tells whether an XREAD does not wait.
-func onlyLooks(args [][]byte) bool {
+func xreadIsNonBlocking(args [][]byte) bool {
 	for _, arg := range args[1:] {
 		if engine.IsKeyword(arg, "STREAMS") {
 			return true

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	errUnbalanced reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
-	errGroupOnly  reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
-	errNoAckOnly  reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
-	errGroupNone  reply.Error = "ERR Missing GROUP option for XREADGROUP"
-	errLastOfAll  reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
+	errUnbalanced    reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
+	errGroupOnly     reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
+	errNoAckOnly     reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+	errMissingGroup  reply.Error = "ERR Missing GROUP option for XREADGROUP"
+	errLastIDInGroup reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
 		"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
 	errNewOnly    reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
@@ -33,35 +33,35 @@ type streamRead struct {
 }
 
 // newest stands for the ID of a stream's last entry.
-const newest = "$"
+const lastIDArg = "$"
 
 // blockedCount is how many entries a client gets that has waited, without a COUNT.
-const blockedCount = 1000
+const defaultBlockedCount = 1000
 
 func readStreams(t *saga.Tx, grouped bool) {
 	var r streamRead
-	if !r.read(t, grouped) || !r.check(t) {
+	if !r.parse(t, grouped) || !r.check(t) {
 		return
 	}
-	if r.now(t) {
+	if r.tryRead(t) {
 		return
 	}
-	if !r.blocks || !mayWait(t) {
+	if !r.blocks || !canBlock(t) {
 		t.Out.NullArray()
 		return
 	}
-	r.wait(t)
+	r.block(t)
 }
 
 // read reads the arguments up to the IDs, or writes the error.
-func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
+func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 	var noAck [][]byte
 	for i := 1; i < len(t.Args); i++ {
 		arg, rest := t.Args[i], t.Args[i+1:]
 		switch ok = true; {
 		case len(rest) > 0 && engine.IsKeyword(arg, "BLOCK"):
 			i++
-			ok = r.readTimeout(t, rest[0])
+			ok = r.parseTimeout(t, rest[0])
 		case len(rest) > 0 && engine.IsKeyword(arg, "COUNT"):
 			i++
 			if r.count, ok = num.ParseInt(rest[0]); !ok {
@@ -69,7 +69,7 @@ func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
 			}
 			r.count = max(r.count, 0)
 		case len(rest) > 0 && engine.IsKeyword(arg, "STREAMS"):
-			return r.readKeys(t, rest, grouped, noAck)
+			return r.parseKeys(t, rest, grouped, noAck)
 		case len(rest) > 1 && engine.IsKeyword(arg, "GROUP"):
 			i += 2
 			if r.group = rest[:2:2]; !grouped {
@@ -93,8 +93,8 @@ func (r *streamRead) read(t *saga.Tx, grouped bool) (ok bool) {
 	return false
 }
 
-func (r *streamRead) readTimeout(t *saga.Tx, text []byte) (ok bool) {
-	if t.Way().Scripted() {
+func (r *streamRead) parseTimeout(t *saga.Tx, text []byte) (ok bool) {
+	if t.Mode().Scripted() {
 		t.Out.Error("ERR " + reply.Error(reply.Text(t.Args[0])) + " command is not allowed with BLOCK option from scripts")
 		return false
 	}
@@ -109,13 +109,13 @@ func (r *streamRead) readTimeout(t *saga.Tx, text []byte) (ok bool) {
 	return ok
 }
 
-func (r *streamRead) readKeys(t *saga.Tx, args [][]byte, grouped bool, noAck [][]byte) bool {
+func (r *streamRead) parseKeys(t *saga.Tx, args [][]byte, grouped bool, noAck [][]byte) bool {
 	if len(args)%2 != 0 {
 		t.Out.Error(errUnbalanced)
 		return false
 	}
 	if grouped && r.group == nil {
-		t.Out.Error(errGroupNone)
+		t.Out.Error(errMissingGroup)
 		return false
 	}
 	r.keys, r.ids = args[:len(args)/2], args[len(args)/2:]
@@ -131,31 +131,31 @@ func (r *streamRead) readKeys(t *saga.Tx, args [][]byte, grouped bool, noAck [][
 
 // check checks IDs and, where their steps would not, keys and groups, or writes the first error.
 func (r *streamRead) check(t *saga.Tx) bool {
-	n, refusal := r.badID()
-	if refusal == "" {
+	n, errReply := r.firstInvalidID()
+	if errReply == "" {
 		if r.group == nil || n == 1 {
 			return true
 		}
 	}
-	for i, answer := range r.lasts(t, r.keys[:n]) {
-		if v, _ := reply.Parse(answer); v.IsError() {
-			t.Out.Error(r.errorOf(t, r.keys[i], v.Bulk))
+	for i, resp := range r.lastIDs(t, r.keys[:n]) {
+		if v, _ := reply.Parse(resp); v.IsError() {
+			t.Out.Error(r.clientError(t, r.keys[i], v.Bulk))
 			return false
 		}
 	}
-	if refusal != "" {
-		t.Out.Error(refusal)
+	if errReply != "" {
+		t.Out.Error(errReply)
 	}
-	return refusal == ""
+	return errReply == ""
 }
 
 // badID returns the first error of an ID, and how many keys are to be looked at before it is told.
-func (r *streamRead) badID() (keys int, refusal reply.Error) {
+func (r *streamRead) firstInvalidID() (keys int, errReply reply.Error) {
 	for i, id := range r.ids {
 		switch string(id) {
-		case newest:
+		case lastIDArg:
 			if r.group != nil {
-				return i + 1, errLastOfAll
+				return i + 1, errLastIDInGroup
 			}
 		case stream.NewEntries:
 			if r.group == nil {
@@ -171,7 +171,7 @@ func (r *streamRead) badID() (keys int, refusal reply.Error) {
 }
 
 // lasts returns the last ID of each stream, or an error if it cannot be read.
-func (r *streamRead) lasts(t *saga.Tx, keys [][]byte) [][]byte {
+func (r *streamRead) lastIDs(t *saga.Tx, keys [][]byte) [][]byte {
 	steps := make([]saga.Step, len(keys))
 	for i, key := range keys {
 		args := [][]byte{nil, key}
@@ -181,27 +181,27 @@ func (r *streamRead) lasts(t *saga.Tx, keys [][]byte) [][]byte {
 		steps[i] = saga.Step{Cmd: t.Find("~xcheck"), Args: args, Key: 1}
 	}
 	t.Do(steps)
-	answers := make([][]byte, len(keys))
+	replies := make([][]byte, len(keys))
 	for i := range steps {
-		answers[i] = steps[i].Reply
+		replies[i] = steps[i].Reply
 	}
-	return answers
+	return replies
 }
 
 // now replies with what can be read, or with an error, and tells whether it has replied.
-func (r *streamRead) now(t *saga.Tx) bool {
+func (r *streamRead) tryRead(t *saga.Tx) bool {
 	name := "~xread"
 	if r.group != nil {
 		name = "~xreadgroup"
 	}
-	if len(r.keys) == 1 && string(r.ids[0]) != newest && !t.Call.Waited {
-		return r.one(t, name)
+	if len(r.keys) == 1 && string(r.ids[0]) != lastIDArg && !t.Call.Resumed {
+		return r.tryReadOne(t, name)
 	}
 	steps := make([]saga.Step, 0, len(r.keys))
 	rereads := r.rereads()
 	share := int64(maxRereadEntries / max(len(rereads), 1))
 	for i, key := range r.keys {
-		if string(r.ids[i]) == newest {
+		if string(r.ids[i]) == lastIDArg {
 			steps = append(steps, saga.Step{Cmd: t.Find("~xcheck"), Args: [][]byte{nil, key}, Key: 1})
 			continue
 		}
@@ -211,35 +211,35 @@ func (r *streamRead) now(t *saga.Tx) bool {
 		}
 		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], count), Key: 1})
 	}
-	answers := reply.Writer{Proto: t.Out.Proto}
-	t.DoIn(&answers, steps)
-	some := 0
+	replies := reply.Writer{Proto: t.Out.Proto}
+	t.DoIn(&replies, steps)
+	nonEmpty := 0
 	for i := range steps {
-		answer := steps[i].Reply
+		resp := steps[i].Reply
 		switch {
-		case len(answer) == 0 || string(r.ids[i]) == newest && answer[0] != '-':
+		case len(resp) == 0 || string(r.ids[i]) == lastIDArg && resp[0] != '-':
 			steps[i].Reply = nil
-		case answer[0] != '-':
-			if rereads[i] && arrayLen(answer) > share {
+		case resp[0] != '-':
+			if rereads[i] && arrayLen(resp) > share {
 				t.Require(math.MaxInt) // undoes the deliveries
 			}
-			some++
-		case t.Call.Waited && r.group == nil: // it waits on for the others
+			nonEmpty++
+		case t.Call.Resumed && r.group == nil: // it waits on for the others
 			steps[i].Reply = nil
 		default:
-			v, _ := reply.Parse(answer)
-			t.Out.Error(r.errorOf(t, r.keys[i], v.Bulk))
+			v, _ := reply.Parse(resp)
+			t.Out.Error(r.clientError(t, r.keys[i], v.Bulk))
 			return true
 		}
 	}
-	if some == 0 {
+	if nonEmpty == 0 {
 		return false
 	}
-	stream.WriteReadHeader(t.Out, some)
+	stream.WriteReadHeader(t.Out, nonEmpty)
 	for i := range steps {
-		if answer := steps[i].Reply; len(answer) > 0 {
+		if resp := steps[i].Reply; len(resp) > 0 {
 			stream.WriteKey(t.Out, r.keys[i])
-			t.Out.Raw(answer)
+			t.Out.Raw(resp)
 		}
 	}
 	return true
@@ -277,14 +277,14 @@ func arrayLen(array []byte) int64 {
 }
 
 // one is now for a single stream, whose entries go to the client's output at once.
-func (r *streamRead) one(t *saga.Tx, name string) bool {
+func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	start := len(t.Out.Buf)
 	stream.WriteReadHeader(t.Out, 1)
 	stream.WriteKey(t.Out, r.keys[0])
 	head := len(t.Out.Buf)
 	steps := t.Steps(1)
 	steps[0] = saga.Step{Cmd: t.Find(name), Args: r.args(r.keys[0], r.ids[0], r.count), Key: 1}
-	t.Into(steps)
+	t.DoAndReply(steps)
 	switch {
 	case len(t.Out.Buf) == head:
 		t.Out.Buf = t.Out.Buf[:start]
@@ -297,15 +297,15 @@ func (r *streamRead) one(t *saga.Tx, name string) bool {
 
 // errorOf returns the error that a step has answered as the client gets it. If that has waited, its stream and
 // its group were there before.
-func (r *streamRead) errorOf(t *saga.Tx, key, text []byte) reply.Error {
-	refusal := reply.Error(text)
-	if t.Call.Waited && r.group != nil {
-		refusal = stream.ErrKeyGone
-		if v, _ := reply.Parse(t.Ask(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
-			refusal = stream.ErrGroupGone
+func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
+	errReply := reply.Error(text)
+	if t.Call.Resumed && r.group != nil {
+		errReply = stream.ErrKeyGone
+		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
+			errReply = stream.ErrGroupGone
 		}
 	}
-	return refusal
+	return errReply
 }
 
 // args returns the arguments of the steps that read a stream.
@@ -314,52 +314,52 @@ func (r *streamRead) args(key, id []byte, count int64) [][]byte {
 }
 
 // wait makes the call wait for an entry. What it keeps is its own.
-func (r *streamRead) wait(t *saga.Tx) {
-	own := streamRead{count: r.count, group: cloneAll(r.group)}
-	if own.count == 0 {
-		own.count = blockedCount
+func (r *streamRead) block(t *saga.Tx) {
+	saved := streamRead{count: r.count, group: cloneAll(r.group)}
+	if saved.count == 0 {
+		saved.count = defaultBlockedCount
 	}
-	again := r.resolve(t)
-	behind := make(map[string][]byte, len(r.keys))
+	again := r.resolveLastIDs(t)
+	afterID := make(map[string][]byte, len(r.keys))
 	for i, key := range r.keys {
-		if _, again := behind[string(key)]; !again {
-			behind[string(key)] = bytes.Clone(r.ids[i])
+		if _, again := afterID[string(key)]; !again {
+			afterID[string(key)] = bytes.Clone(r.ids[i])
 		}
 	}
-	waitFor(t, r.keys, &saga.Blocked{
+	blockOnKeys(t, r.keys, &saga.Blocked{
 		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"), Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
-			return own.args(key, behind[string(key)], own.count)
+			return saved.args(key, afterID[string(key)], saved.count)
 		}},
 		Timeout: r.timeout, Args: again,
 	})
 }
 
 // resolve puts IDs in the place of newest, and returns the call's arguments with them, nil if there was none.
-func (r *streamRead) resolve(t *saga.Tx) (again [][]byte) {
+func (r *streamRead) resolveLastIDs(t *saga.Tx) (retryArgs [][]byte) {
 	var keys [][]byte
 	for i, id := range r.ids {
-		if string(id) == newest {
+		if string(id) == lastIDArg {
 			keys = append(keys, r.keys[i])
 		}
 	}
 	if len(keys) == 0 {
 		return nil
 	}
-	answers := r.lasts(t, keys)
-	again = cloneAll(t.Args)
-	r.ids = again[len(again)-len(r.ids):]
+	replies := r.lastIDs(t, keys)
+	retryArgs = cloneAll(t.Args)
+	r.ids = retryArgs[len(retryArgs)-len(r.ids):]
 	for i, id := range r.ids {
-		if string(id) == newest {
-			v, _ := reply.Parse(answers[0])
-			r.ids[i], answers = bytes.Clone(v.Bulk), answers[1:]
+		if string(id) == lastIDArg {
+			v, _ := reply.Parse(replies[0])
+			r.ids[i], replies = bytes.Clone(v.Bulk), replies[1:]
 		}
 	}
-	return again
+	return retryArgs
 }
 
-func cloneAll(texts [][]byte) (own [][]byte) {
+func cloneAll(texts [][]byte) (clones [][]byte) {
 	for _, text := range texts {
-		own = append(own, bytes.Clone(text))
+		clones = append(clones, bytes.Clone(text))
 	}
-	return own
+	return clones
 }

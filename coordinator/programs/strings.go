@@ -9,8 +9,8 @@ import (
 )
 
 var stringCommands = []saga.Command{
-	{Spec: &lcsSpec, Run: lcs, Shares: always},
-	{Spec: &mgetSpec, Plan: &saga.Plan{Steps: mget, Into: true}},
+	{Spec: &lcsSpec, Run: lcs, SharesLocks: alwaysShared},
+	{Spec: &mgetSpec, Plan: &saga.Plan{Steps: mget, AppendReplies: true}},
 	{Spec: &msetSpec, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
 	{Spec: &msetnxSpec, Run: msetnx},
 }
@@ -127,7 +127,7 @@ func msetnx(t *saga.Tx) {
 		t.Out.Int(0)
 		return
 	}
-	t.Finish(setAll(t))
+	t.DoAtPrepare(setAll(t))
 	t.Out.Int(1)
 }
 
@@ -171,7 +171,7 @@ func lcs(t *saga.Tx) {
 		return
 	}
 	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
-		t.Way().Long(l.Cost())
+		t.Mode().NeedsSlicing(l.Cost())
 		l.Write(t.Out)
 	}
 }

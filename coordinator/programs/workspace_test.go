@@ -40,7 +40,7 @@ func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationI
 	if d.n.meanwhile != nil {
 		d.n.meanwhile()
 	}
-	return d.participants.Take(o)
+	return d.participants.Handle(o)
 }
 
 // Self implements participant.Host: in tests all shards are at the first process.
@@ -53,21 +53,23 @@ func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask
 func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // Tell implements participant.Host.
-func (d *courier) Tell(a *engine.SagaResponse) { d.Respond(a) }
+func (d *courier) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
 
 // Ask implements participant.Host.
-func (d *courier) Ask(directory.IncarnationID, *engine.SagaRequest) { panic("nobody is to be asked") }
+func (d *courier) SendQuery(directory.IncarnationID, *engine.SagaRequest) {
+	panic("nobody is to be asked")
+}
 
 // Standing implements participant.Host.
-func (d *courier) Standing(directory.IncarnationID) participant.Standing { return participant.Up }
+func (d *courier) Status(directory.IncarnationID) participant.Status { return participant.Up }
 
 // Heir implements participant.Host.
-func (d *courier) Heir(p directory.IncarnationID) (directory.IncarnationID, participant.Standing) {
+func (d *courier) Successor(p directory.IncarnationID) (directory.IncarnationID, participant.Status) {
 	return p, participant.Up
 }
 
 // Missing implements participant.Host.
-func (d *courier) Missing() bool { return false }
+func (d *courier) AnyMemberMissing() bool { return false }
 
 // Log implements participant.Host.
 func (d *courier) Log() *changelog.Log { return nil }
@@ -95,9 +97,9 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 			})
 		}
 	}
-	info, refusal := n.env.Table.Resolve(args)
-	if refusal != "" {
-		n.t.Fatal(refusal)
+	info, errReply := n.env.Table.Resolve(args)
+	if errReply != "" {
+		n.t.Fatal(errReply)
 	}
 	d.c = n.env.NewCoordinator(id, &saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
 	d.c.Start()
@@ -121,9 +123,9 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 // prepares tells whether an order has asked to prepare what was done on a workspace.
 func prepares(order string) bool { return strings.HasPrefix(order, "prepare ") }
 
-func scriptOf(text string, words ...string) [][]byte {
+func scriptOf(text string, fields ...string) [][]byte {
 	args := [][]byte{[]byte("EVAL"), []byte(text)}
-	for _, w := range words {
+	for _, w := range fields {
 		args = append(args, []byte(w))
 	}
 	return args

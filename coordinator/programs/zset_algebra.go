@@ -24,7 +24,7 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 	if !q.parse(t) {
 		return
 	}
-	if q.repeatsTooMuch() {
+	if q.exceedsRepeatLimit() {
 		t.Out.Error(errRepeatedInputs)
 		return
 	}
@@ -85,13 +85,13 @@ func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
 // and replies with their number.
 func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	t.Out.Int(int64(len(elements)))
-	if t.Way().Long(len(elements)) {
-		storeZsetSlices(t, key, event, elements)
+	if t.Mode().NeedsSlicing(len(elements)) {
+		storeZsetInChunks(t, key, event, elements)
 		return
 	}
 	steps := t.Steps(1)
 	steps[0] = saga.Step{Cmd: t.Find("~zstore"), Args: zsetArgs(elements, zstoreName, key, []byte(event)), Key: 1}
-	t.Finish(steps)
+	t.DoAtPrepare(steps)
 }
 
 // zsetArgs returns the words of a step that stores elements.
@@ -114,8 +114,8 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 			size += int(inputs[i].size)
 		}
 	}
-	if t.Way().Long(size) {
-		readZsetSlices(t, inputs)
+	if t.Mode().NeedsSlicing(size) {
+		readZsetsInChunks(t, inputs)
 		return
 	}
 	steps := t.Steps(len(inputs))[:0]
@@ -125,7 +125,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 			continue
 		}
 		cmd, name := t.Find("~zentries"), zentriesName
-		if in.plain {
+		if in.isSet {
 			cmd, name = t.Find("smembers"), smembersName
 		}
 		steps = append(steps, saga.Step{Cmd: cmd, Args: [][]byte{name, in.key}, Key: 1})
@@ -167,15 +167,15 @@ func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetEle
 }
 
 // matched is called with the place of an element that an input has, and its score there.
-type matched func(in *zsetInput, at int, score float64)
+type matchFunc func(in *zsetInput, at int, score float64)
 
 // match calls found for all of elements, which differ, that an input has: input by input.
-func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matched) {
+func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matchFunc) {
 	q.readSmall(t, inputs, elements)
-	long := t.Way().Long(len(elements) * max(1, len(inputs)/fewKeys)) // every input is asked for every element
-	var answers [][]byte
+	long := t.Mode().NeedsSlicing(len(elements) * max(1, len(inputs)/fewKeys)) // every input is asked for every element
+	var replies [][]byte
 	if !long {
-		answers = q.lookUp(t, inputs, elements)
+		replies = q.lookUp(t, inputs, elements)
 	}
 	f := func(in *zsetInput, at int, score float64) {
 		in.log.record(at, score)
@@ -194,12 +194,12 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 			continue
 		}
 		if in.entries == nil && long {
-			in.lookUpSlices(t, elements, f)
+			in.lookUpInChunks(t, elements, f)
 			continue
 		}
 		if in.entries == nil {
-			in.eachScore(answers[0], 0, f)
-			answers = answers[1:]
+			in.eachScore(replies[0], 0, f)
+			replies = replies[1:]
 			continue
 		}
 		if index.buckets == nil {
@@ -238,7 +238,7 @@ func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElemen
 // lookUp returns the step that asks for the scores of elements.
 func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
 	cmd, name := t.Find("~zscores"), zscoresName
-	if in.plain {
+	if in.isSet {
 		cmd, name = t.Find("smismember"), smismemberName
 	}
 	args := append(make([][]byte, 0, 2+len(elements)), name, in.key)
@@ -252,12 +252,12 @@ func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
 func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
 	in.each(func(member []byte, score float64) {
 		in.log.record(len(dst), score)
-		dst = append(dst, zsetElement{member, in.weigh(score)})
+		dst = append(dst, zsetElement{member, in.weighted(score)})
 	})
 	return dst
 }
 
-func (in *zsetInput) weigh(score float64) float64 {
+func (in *zsetInput) weighted(score float64) float64 {
 	if score *= in.weight; math.IsNaN(score) {
 		return 0
 	}
@@ -270,7 +270,7 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 	for r.Left > 0 {
 		member, _ := r.Next()
 		score := 1.0
-		if !in.plain {
+		if !in.isSet {
 			text, _ := r.Next()
 			score = zset.ScoreOf(text)
 		}
@@ -279,15 +279,15 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 }
 
 // eachScore calls f with what a step of lookUp has found for the elements from place first on.
-func (in *zsetInput) eachScore(b []byte, first int, f matched) {
+func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
 	head, rest := reply.Parse(b)
 	for at := range head.Len {
 		var v reply.Value
 		v, rest = reply.Parse(rest)
 		switch {
-		case in.plain && v.Int == 1:
+		case in.isSet && v.Int == 1:
 			f(in, first+at, 1)
-		case !in.plain && !v.Null():
+		case !in.isSet && !v.Null():
 			f(in, first+at, zset.ScoreOf(v.Bulk))
 		}
 	}

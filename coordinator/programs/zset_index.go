@@ -17,7 +17,7 @@ type elementIndex struct {
 
 // newElementIndex returns an index that has room for n elements.
 func newElementIndex(t *saga.Tx, n int) elementIndex {
-	buckets := bucketsOf(t, n)
+	buckets := emptyBuckets(t, n)
 	return elementIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
 }
 

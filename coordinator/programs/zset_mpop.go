@@ -62,7 +62,7 @@ var bzmpopSpec = command.Spec{
 
 func zmpop(t *saga.Tx) {
 	pop, ok := parseZmpop(t, 1)
-	if !ok || pop.now(t) {
+	if !ok || pop.try(t) {
 		return
 	}
 	t.Out.NullArray()
@@ -71,7 +71,7 @@ func zmpop(t *saga.Tx) {
 func bzmpop(t *saga.Tx) {
 	pop, ok := parseZmpop(t, 2)
 	if ok {
-		pop.orWait(t, 1)
+		pop.popOrBlock(t, 1)
 	}
 }
 

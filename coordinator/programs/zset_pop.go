@@ -62,7 +62,7 @@ func bzpopmax(t *saga.Tx) { bzpop(t, zset.MaxArg) }
 func bzpop(t *saga.Tx, end string) {
 	last := len(t.Args) - 1
 	pop := zsetPop{step: "~zpop", keys: t.Args[1:last], end: end}
-	pop.orWait(t, last)
+	pop.popOrBlock(t, last)
 }
 
 // zsetPop takes elements from the first of some keys that has any.
@@ -75,12 +75,12 @@ type zsetPop struct {
 
 // now replies with what the first key that is there gives, or with its error. It
 // tells whether it has replied.
-func (p *zsetPop) now(t *saga.Tx) bool {
-	key, refused := firstFilled(t, p.keys, "zcard")
+func (p *zsetPop) try(t *saga.Tx) bool {
+	key, failed := firstNonEmpty(t, p.keys, "zcard")
 	if key != nil {
-		t.Last(saga.Step{Cmd: t.Find(p.step), Args: p.args(key), Key: 1})
+		t.DoLast(saga.Step{Cmd: t.Find(p.step), Args: p.args(key), Key: 1})
 	}
-	return refused || key != nil
+	return failed || key != nil
 }
 
 func (p *zsetPop) args(key []byte) [][]byte {
@@ -92,17 +92,17 @@ func (p *zsetPop) args(key []byte) [][]byte {
 }
 
 // orWait is now, or else waits for one of the keys; argument i is the timeout.
-func (p *zsetPop) orWait(t *saga.Tx, i int) {
-	timeout, ok := readTimeout(t, i)
-	if !ok || p.now(t) {
+func (p *zsetPop) popOrBlock(t *saga.Tx, i int) {
+	timeout, ok := timeoutArg(t, i)
+	if !ok || p.try(t) {
 		return
 	}
-	if !mayWait(t) {
+	if !canBlock(t) {
 		t.Out.NullArray()
 		return
 	}
 	waiting := zsetPop{step: p.step, end: p.end, count: bytes.Clone(p.count)}
-	waitFor(t, p.keys, &saga.Blocked{
+	blockOnKeys(t, p.keys, &saga.Blocked{
 		Waiter:  &engine.Waiter{Kind: keyspace.SortedSet, Serve: t.Find(p.step), Args: waiting.args},
 		Timeout: timeout,
 	})

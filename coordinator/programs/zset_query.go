@@ -36,7 +36,7 @@ type zsetQuery struct {
 type zsetInput struct {
 	key    []byte
 	size   int64
-	plain  bool // a set
+	isSet  bool // a set
 	weight float64
 
 	entries []byte // its elements as a step has replied with them, nil: they are at its shard
@@ -48,8 +48,8 @@ type zsetInput struct {
 func (q *zsetQuery) stores() bool { return q.numkeysAt == 2 }
 
 const (
-	errWeight     reply.Error = "ERR weight value is not a float"
-	errLimitBelow reply.Error = "ERR LIMIT can't be negative"
+	errWeight        reply.Error = "ERR weight value is not a float"
+	errNegativeLimit reply.Error = "ERR LIMIT can't be negative"
 )
 
 func errNoInput(name string) reply.Error {
@@ -92,9 +92,9 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 	}
 	q.aggregate = zsetSum
 	for i := first + int(n); i < len(t.Args); {
-		used, refusal := q.option(t.Args[i:])
-		if refusal != "" {
-			t.Out.Error(refusal)
+		used, errReply := q.parseOption(t.Args[i:])
+		if errReply != "" {
+			t.Out.Error(errReply)
 			return false
 		}
 		i += used
@@ -103,7 +103,7 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 }
 
 // option reads the option at words[0] and tells how many words it takes.
-func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
+func (q *zsetQuery) parseOption(args [][]byte) (used int, errReply reply.Error) {
 	combines := q.op != zsetDiff && !q.card
 	switch {
 	case combines && len(args) > len(q.inputs) && engine.IsKeyword(args[0], "WEIGHTS"):
@@ -126,7 +126,7 @@ func (q *zsetQuery) option(args [][]byte) (used int, refusal reply.Error) {
 	case q.card && len(args) > 1 && engine.IsKeyword(args[0], "LIMIT"):
 		var ok bool
 		if q.limit, ok = num.ParseInt(args[1]); !ok || q.limit < 0 {
-			return 0, errLimitBelow
+			return 0, errNegativeLimit
 		}
 		return 2, ""
 	}
@@ -171,9 +171,9 @@ func zsetMax(a, b float64) float64 {
 // measure learns what the inputs are, and writes the error if one is no set. If steps travel, small inputs are brought with
 // the first round.
 func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
-	few := t.Way().ByMessages()
+	eager := t.Mode().Coordinated()
 	cmd, name := t.Find("zcard"), zcardName
-	if few {
+	if eager {
 		cmd, name = t.Find("~zfew"), zfewName
 	}
 	steps := make([]saga.Step, 0, len(q.inputs)) // as t.Steps are measureSets'
@@ -183,8 +183,8 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 			continue
 		}
 		from := len(args)
-		if args = append(args, name, q.inputs[i].key); few {
-			args = append(args, fewMembers)
+		if args = append(args, name, q.inputs[i].key); eager {
+			args = append(args, maxEagerMembers)
 		}
 		steps = append(steps, saga.Step{Cmd: cmd, Args: args[from:len(args):len(args)], Key: 1})
 	}
@@ -195,18 +195,18 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 			in.size = in.log.size
 			continue
 		}
-		answer := steps[0].Reply
+		resp := steps[0].Reply
 		steps = steps[1:]
-		v, _ := reply.Parse(answer)
+		v, _ := reply.Parse(resp)
 		switch {
 		case v.IsError():
 			sets, ok := measureSets(t, [][]byte{in.key})
 			if !ok {
 				return false
 			}
-			in.plain, in.size, in.entries = true, sets[0].size, sets[0].members
-		case answer[0] == '*':
-			in.size, in.entries = int64(v.Len/2), answer
+			in.isSet, in.size, in.entries = true, sets[0].size, sets[0].members
+		case resp[0] == '*':
+			in.size, in.entries = int64(v.Len/2), resp
 		default:
 			in.size = v.Int
 		}

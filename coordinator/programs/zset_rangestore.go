@@ -42,7 +42,7 @@ var zrangestoreSpec = command.Spec{
 // zrangestore reads the range at the source's shard, which checks the arguments,
 // and stores it.
 func zrangestore(t *saga.Tx) {
-	v, rest := reply.Parse(chosenEntries(t))
+	v, rest := reply.Parse(selectRangeEntries(t))
 	if v.IsError() {
 		t.Out.Error(reply.Error(v.Bulk))
 		return

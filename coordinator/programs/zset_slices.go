@@ -12,23 +12,23 @@ import (
 
 // readZset appends n elements of a sorted set to dst, from a rank on.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
-	all := set.NewBuilder(make([]byte, 0, n*entryBytes), 2*n)
-	for most := num.AppendInt(nil, int64(t.Env().Slices.Slice)); all.Len < 2*n; {
-		got, entries := zset.ParseChunk(brief(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), most))
+	all := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
+	for limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep)); all.Len < 2*n; {
+		got, entries := zset.ParseChunk(runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), limit))
 		all.AddAll(2*got, entries)
 	}
 	return all.End('*')
 }
 
 // entryBytes is about how many bytes an element has in a reply.
-const entryBytes = 30
+const typicalEntryBytes = 30
 
 // readZsetSlices brings the elements of inputs.
-func readZsetSlices(t *saga.Tx, inputs []zsetInput) {
+func readZsetsInChunks(t *saga.Tx, inputs []zsetInput) {
 	for i := range inputs {
 		switch in := &inputs[i]; {
 		case !in.remote():
-		case in.plain:
+		case in.isSet:
 			in.entries = readSet(t, in.key, int(in.size))
 		default:
 			in.entries = readZset(t, in.key, 0, int(in.size))
@@ -37,32 +37,32 @@ func readZsetSlices(t *saga.Tx, inputs []zsetInput) {
 }
 
 // lookUpSlices calls f for those of elements that the input has at its shard.
-func (in *zsetInput) lookUpSlices(t *saga.Tx, elements []zsetElement, f matched) {
+func (in *zsetInput) lookUpInChunks(t *saga.Tx, elements []zsetElement, f matchFunc) {
 	from := t.Mark()
-	eachSlice(t, elements, func(first int, slice []zsetElement) {
-		step := []saga.Step{in.lookUp(t, slice)}
+	eachChunk(t, elements, func(first int, chunk []zsetElement) {
+		step := []saga.Step{in.lookUp(t, chunk)}
 		t.Do(step)
 		in.eachScore(step[0].Reply, first, f)
-		t.Drop(from)
+		t.DropReplies(from)
 	})
 }
 
 // storeZsetSlices makes key a sorted set of elements.
-func storeZsetSlices(t *saga.Tx, key []byte, event string, elements []zsetElement) {
-	eachSlice(t, elements, func(first int, slice []zsetElement) {
+func storeZsetInChunks(t *saga.Tx, key []byte, event string, elements []zsetElement) {
+	eachChunk(t, elements, func(first int, chunk []zsetElement) {
 		if first == 0 {
-			brief(t, "~zstore", zsetArgs(slice, nil, key, []byte(event))...)
+			runTransient(t, "~zstore", zsetArgs(chunk, nil, key, []byte(event))...)
 			return
 		}
-		brief(t, zset.ExtendStep, zsetArgs(slice, nil, key)...)
+		runTransient(t, zset.ExtendStep, zsetArgs(chunk, nil, key)...)
 	})
 }
 
 // eachSlice calls f with elements slice by slice, and the place of each slice.
-func eachSlice(t *saga.Tx, elements []zsetElement, f func(first int, slice []zsetElement)) {
+func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zsetElement)) {
 	for first := 0; first < len(elements); {
 		end, bytes := first, 0
-		for end < min(first+t.Env().Slices.Slice, len(elements)) && bytes < sliceBytes {
+		for end < min(first+t.Env().Slices.PerStep, len(elements)) && bytes < maxChunkBytes {
 			bytes += len(elements[end].member)
 			end++
 		}
@@ -72,15 +72,15 @@ func eachSlice(t *saga.Tx, elements []zsetElement, f func(first int, slice []zse
 }
 
 // chosenEntries returns what ZRANGESTORE selects in its source: an error or elements.
-func chosenEntries(t *saga.Tx) []byte {
-	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.Most))}, t.Args[3:]...)
-	answer := t.Ask(t.Find(zset.SelectSmallStep), args...)
-	v, rest := reply.Parse(answer)
+func selectRangeEntries(t *saga.Tx) []byte {
+	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, t.Args[3:]...)
+	resp := t.DoOne(t.Find(zset.SelectSmallStep), args...)
+	v, rest := reply.Parse(resp)
 	if v.Len != 2 || rest[0] != ':' {
-		return answer
+		return resp
 	}
 	first, rest := reply.Parse(rest)
 	n, _ := reply.Parse(rest)
-	t.Way().Long(int(n.Int))
+	t.Mode().NeedsSlicing(int(n.Int))
 	return readZset(t, t.Args[2], int(first.Int), int(n.Int))
 }

@@ -84,16 +84,16 @@ func topRows(rows []*command.Spec) (top []*command.Spec) {
 }
 
 // raw runs a command of any route and returns its reply's bytes.
-func (n *zsetNode) raw(words ...string) []byte {
+func (n *zsetNode) raw(fields ...string) []byte {
 	n.t.Helper()
-	args := make([][]byte, len(words))
-	for i, w := range words {
+	args := make([][]byte, len(fields))
+	for i, w := range fields {
 		args[i] = []byte(w)
 	}
 	out := reply.Writer{Proto: n.proto}
-	info, refusal := n.env.Table.Resolve(args)
-	if refusal != "" {
-		out.Error(refusal)
+	info, errReply := n.env.Table.Resolve(args)
+	if errReply != "" {
+		out.Error(errReply)
 		return out.Buf
 	}
 	if info.Route == command.RouteSingle {
@@ -105,7 +105,7 @@ func (n *zsetNode) raw(words ...string) []byte {
 	call := saga.Call{Cmd: info, Args: args, Now: n.now, Out: &out}
 	call.Block = func(b *saga.Blocked) { n.blocked = append(n.blocked, b) }
 	if !n.runner.Inline(&call) {
-		n.t.Fatalf("%v: could not run inline", words)
+		n.t.Fatalf("%v: could not run inline", fields)
 	}
 	return out.Buf
 }
@@ -168,7 +168,7 @@ func TestZsetBlocking(t *testing.T) {
 		b := n.blocked[0]
 		var got []byte
 		b.Waiter.Claim = func() bool { return got == nil }
-		b.Waiter.Done = func(answer []byte) { got = bytes.Clone(answer) }
+		b.Waiter.Done = func(resp []byte) { got = bytes.Clone(resp) }
 		if string(b.TimedOut) != "*-1\r\n" {
 			t.Errorf("%s: on timeout replies %q", c.command, b.TimedOut)
 		}

@@ -79,7 +79,7 @@ func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 		in := &q.inputs[i]
 		if in.repeat {
 			for _, s := range in.log.scores {
-				merged[s.at].score = q.aggregate(merged[s.at].score, in.weigh(s.score))
+				merged[s.at].score = q.aggregate(merged[s.at].score, in.weighted(s.score))
 			}
 			continue
 		}
@@ -89,11 +89,11 @@ func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 		in.each(func(member []byte, score float64) {
 			at := len(merged)
 			if bucket, tag := index.find(merged, member); *bucket == 0 {
-				merged = append(merged, zsetElement{member, in.weigh(score)})
+				merged = append(merged, zsetElement{member, in.weighted(score)})
 				*bucket = tag<<offsetBits | uint64(len(merged))
 			} else {
 				at = int(*bucket&(1<<offsetBits-1) - 1)
-				merged[at].score = q.aggregate(merged[at].score, in.weigh(score))
+				merged[at].score = q.aggregate(merged[at].score, in.weighted(score))
 			}
 			in.log.record(at, score)
 		})

@@ -14,33 +14,33 @@ import (
 
 // abreast is one call of such a group.
 type interleavedCall struct {
-	run  *run
-	same int  // index of an earlier call with the same words, whose reply this one gets too; -1: there is none
-	over bool // its program has ended
+	run         *run
+	duplicateOf int  // index of an earlier call with the same words, whose reply this one gets too; -1: there is none
+	done        bool // its program has ended
 }
 
 // mostAlike is how many earlier calls are compared with the next one, to find one with the same words.
-const mostAlike = 4
+const maxDuplicateSearch = 4
 
 // Abreast tells whether the call may be in a group of programs, and whether it only reads.
 func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 	c := &r.commands[call.Cmd.ID]
-	if len(call.Queue) > 0 || call.Waited || call.identified() || c.Run == nil || r.computes(call.Cmd, call.Args) ||
-		call.Cmd.Route != command.RouteSaga && c.Begins == nil || call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
+	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil || r.isDynamic(call.Cmd, call.Args) ||
+		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil || call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
 		return false, false
 	}
-	return true, c.Shares != nil && c.Shares(call.Args)
+	return true, c.SharesLocks != nil && c.SharesLocks(call.Args)
 }
 
 // runAbreast carries out a group of programs.
 func runInterleaved(t *Tx) {
 	g := t.Call.Batch
 	outer := t.exec.(*run)
-	g.startInterleaved(t, outer.hurries)
+	g.startInterleaved(t, outer.onEventLoop)
 	list := g.interleaved
 	defer func() {
 		for i := range list {
-			if list[i].same < 0 {
+			if list[i].duplicateOf < 0 {
 				list[i].run.stop()
 			}
 		}
@@ -51,15 +51,15 @@ func runInterleaved(t *Tx) {
 	g.Ends, g.heads.Buf = g.Ends[:0], g.heads.Buf[:0]
 	for i := range list {
 		p := list[i]
-		if p.same >= 0 {
-			p.run = list[p.same].run
+		if p.duplicateOf >= 0 {
+			p.run = list[p.duplicateOf].run
 		}
-		if p.run.long || p.run.tooLarge {
-			g.Ends = append(g.Ends, Apart)
+		if p.run.escalated || p.run.tooLarge {
+			g.Ends = append(g.Ends, RunSeparately)
 			continue
 		}
-		if p.same < 0 {
-			outer.final = append(outer.final, p.run.final...)
+		if p.duplicateOf < 0 {
+			outer.finalSteps = append(outer.finalSteps, p.run.finalSteps...)
 		}
 		t.Out.Raw(p.run.out.Buf)
 		t.Out.Errs += p.run.out.Errs
@@ -69,10 +69,10 @@ func runInterleaved(t *Tx) {
 
 // Apart stands in Group.Ends for a call that has done nothing, as it takes so long that others must not wait for it. It
 // is to run by itself.
-const Apart = -1
+const RunSeparately = -1
 
 // startAbreast starts the programs of all calls, with the memory of earlier ones.
-func (g *Batch) startInterleaved(t *Tx, hurries bool) {
+func (g *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	g.interleaved = slices.Grow(g.interleaved[:0], len(g.Calls))[:len(g.Calls)]
 	for i := range g.Calls {
 		call, p := &g.Calls[i], &g.interleaved[i]
@@ -80,23 +80,23 @@ func (g *Batch) startInterleaved(t *Tx, hurries bool) {
 		if p.run == nil {
 			p.run = &run{}
 		}
-		if p.same = alike(g.Calls[:i], call); p.same >= 0 {
-			p.over = true
+		if p.duplicateOf = findDuplicate(g.Calls[:i], call); p.duplicateOf >= 0 {
+			p.done = true
 			continue
 		}
-		p.over = false
-		t.env.resetRun(p.run, call, hurries, false)
+		p.done = false
+		t.env.resetRun(p.run, call, onEventLoop, false)
 		p.run.interleaved = true
 	}
 }
 
 // alike returns the index of a call that only reads and has the same words, -1 if none is found.
-func alike(calls []Call, call *Call) int {
+func findDuplicate(calls []Call, call *Call) int {
 	if call.Cmd.Flags&command.ReadOnly == 0 {
 		return -1
 	}
-	for i := range calls[:min(len(calls), mostAlike)] {
-		if c := &calls[i]; c.Cmd == call.Cmd && c.Node == call.Node && slices.EqualFunc(c.Args[1:], call.Args[1:], bytes.Equal) {
+	for i := range calls[:min(len(calls), maxDuplicateSearch)] {
+		if c := &calls[i]; c.Cmd == call.Cmd && c.NodeScope == call.NodeScope && slices.EqualFunc(c.Args[1:], call.Args[1:], bytes.Equal) {
 			return i
 		}
 	}
@@ -107,10 +107,10 @@ func alike(calls []Call, call *Call) int {
 func advanceInterleaved(list []interleavedCall) (more bool) {
 	for i := range list {
 		p := &list[i]
-		if !p.over && p.run.steps == nil {
-			p.over = !p.run.next()
+		if !p.done && p.run.steps == nil {
+			p.done = !p.run.next()
 		}
-		more = more || !p.over
+		more = more || !p.done
 	}
 	return more
 }
@@ -122,8 +122,8 @@ func runInterleavedRound(t *Tx, list []interleavedCall) {
 	g.steps = g.steps[:0]
 	w := reply.Writer{Buf: g.heads.Buf} // which keeps what earlier rounds have brought
 	for i := range list {
-		if p := &list[i]; !p.over && (w.Proto == 0 || w.Proto == p.run.to.Proto) {
-			w.Proto = p.run.to.Proto
+		if p := &list[i]; !p.done && (w.Proto == 0 || w.Proto == p.run.dest.Proto) {
+			w.Proto = p.run.dest.Proto
 			g.steps = append(g.steps, p.run.steps...)
 		}
 	}
@@ -131,14 +131,14 @@ func runInterleavedRound(t *Tx, list []interleavedCall) {
 	done := g.steps
 	for i := range list {
 		p := &list[i]
-		if p.over || p.run.to.Proto != w.Proto {
+		if p.done || p.run.dest.Proto != w.Proto {
 			continue
 		}
-		to := p.run.to
+		to := p.run.dest
 		for j := range p.run.steps {
 			s := &p.run.steps[j]
 			if to == &p.run.tx.scratch {
-				s.Reply, s.to = done[j].Reply, lent
+				s.Reply, s.to = done[j].Reply, replySet
 				continue
 			}
 			s.from = len(to.Buf)

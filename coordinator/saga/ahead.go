@@ -14,36 +14,36 @@ import (
 
 const (
 	// firstAhead is how many keys are fetched together at first, and mostAhead later, if the script uses them.
-	firstAhead, mostAhead = 8, 512
+	minReadahead, maxReadahead = 8, 512
 	// leastHeard and mostHeard are the sizes of replies that may name keys, in bytes.
-	leastHeard, mostHeard = 64, 1 << 20
+	minHintBytes, maxHintBytes = 64, 1 << 20
 )
 
 // heard is the last reply that a script has had which may name keys.
-type heard struct {
-	reply []byte
-	at    int // where the names are that have not been fetched yet
-	most  int // how many are to be fetched next time, 0: it did not help
+type readahead struct {
+	reply  []byte
+	offset int // where the names are that have not been fetched yet
+	window int // how many are to be fetched next time, 0: it did not help
 }
 
 // hear remembers a reply to a command of a script.
-func (r *run) hear(cmd *command.Info, reply []byte) {
-	if r.copies && cmd.Flags&command.ReadOnly != 0 && len(reply) >= leastHeard && len(reply) <= mostHeard && reply[0] == '*' {
-		r.heard = heard{reply: slices.Clone(reply), most: firstAhead}
+func (r *run) noteReply(cmd *command.Info, reply []byte) {
+	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes && reply[0] == '*' {
+		r.readahead = readahead{reply: slices.Clone(reply), window: minReadahead}
 	}
 }
 
 // next returns the next name, nil: there is none.
-func (h *heard) next() []byte {
-	for h.at < len(h.reply) {
-		line := h.reply[h.at:]
+func (h *readahead) next() []byte {
+	for h.offset < len(h.reply) {
+		line := h.reply[h.offset:]
 		end := bytes.IndexByte(line, '\n') + 1
 		if line[0] != '$' || line[1] == '-' {
-			h.at += end
+			h.offset += end
 			continue
 		}
 		text, size := reply.Bulk(line)
-		h.at += size
+		h.offset += size
 		return text
 	}
 	return nil
@@ -51,28 +51,28 @@ func (h *heard) next() []byte {
 
 // ahead returns the keys that a script probably uses next, now that it uses this one: those that
 // the workspace does not have.
-func (h *heard) ahead(key []byte, d *workspace) (names [][]byte) {
-	if h.most == 0 {
+func (h *readahead) predict(key []byte, d *workspace) (names [][]byte) {
+	if h.window == 0 {
 		return nil
 	}
-	from := h.at
+	from := h.offset
 	name := h.next()
 	for name != nil && !bytes.Equal(name, key) {
 		name = h.next()
 	}
 	if name == nil {
-		h.at = from // it is another key
+		h.offset = from // it is another key
 		return nil
 	}
-	for len(names) < h.most-1 {
+	for len(names) < h.window-1 {
 		if name = h.next(); name == nil {
 			break
 		}
-		if !bytes.Equal(name, key) && (d == nil || !d.keys.has(name) && !d.apart.has(name)) {
+		if !bytes.Equal(name, key) && (d == nil || !d.keys.has(name) && !d.shardOnly.has(name)) {
 			names = append(names, name)
 		}
 	}
-	h.most = min(4*h.most, mostAhead)
+	h.window = min(4*h.window, maxReadahead)
 	slices.SortFunc(names, bytes.Compare)
 	return slices.CompactFunc(names, bytes.Equal)
 }

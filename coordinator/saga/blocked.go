@@ -21,5 +21,5 @@ type Blocked struct {
 	TimedOut []byte
 	// Anew is set by who makes the client wait. It runs the command again unless the client has been answered meanwhile: a shard
 	// that has put the waiter into a queue is not where it was.
-	Anew func()
+	Retry func()
 }

@@ -27,13 +27,13 @@ type Port interface {
 
 // Leaver is a Port whose goroutine others wait for, if Hurries says so: a program that
 // takes long is undone there, and Leave carries the call out elsewhere.
-type Leaver interface {
-	Hurries() bool
-	Leave()
+type Escalator interface {
+	OnEventLoop() bool
+	Escalate()
 }
 
 // Handed is the key that was locked for a blocked call, which is run again.
-type Handed struct {
+type Handoff struct {
 	Shard    int
 	DB       int
 	Key      []byte
@@ -50,101 +50,101 @@ type Handed struct {
 // again, no younger than it was. So no circle of calls that wait for each other lasts, and
 // one that has all its locks goes on.
 type Coordinator struct {
-	env    *Env
-	port   Port
-	call   *Call
-	id     engine.SagaID
-	handed *Handed
+	env     *Env
+	port    Port
+	call    *Call
+	id      engine.SagaID
+	handoff *Handoff
 
-	phase    phase
-	attempt  uint64
-	run      *run
-	topo     *directory.Topology // by which the attempt finds its shards
-	links    links               // participants in the order in which they were met
-	waiting  int                 // links that have not answered
-	posted   bool                // a posted function has not come back
-	answered bool                // the client has its reply
-	misled   bool                // a workspace has misled the program
-	failure  reply.Error         // why it is not to run again
-	leaver   Leaver              // nil: the program may take long
+	phase       phase
+	attempt     uint64
+	run         *run
+	topo        *directory.Topology // by which the attempt finds its shards
+	links       links               // participants in the order in which they were met
+	waiting     int                 // links that have not answered
+	posted      bool                // a posted function has not come back
+	replied     bool                // the client has its reply
+	noWorkspace bool                // a workspace has misled the program
+	failure     reply.Error         // why it is not to run again
+	escalator   Escalator           // nil: the program may take long
 	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
 	largeInput bool
 
-	found
+	attemptState
 	round
-	memory
+	coordinatorBuffers
 }
 
 // found is what has been found out about the attempt.
-type found struct {
-	began     int64  // the attempt, or the asking to prepare, as Pulse.Clock has it
-	shares    bool   // see engine.Order
-	wounded   bool   // an older call waits for this one
-	moved     bool   // a shard is not where it was
-	over      bool   // it is to be aborted
-	told      bool   // the gateway knows that the client is blocked
-	confirmed bool   // all locks were there a moment ago
-	refused   bool   // a participant on another node will never prepare it
-	kept      bool   // all are to remember that it was committed, as one is down
-	failed    bool   // the reply is the coordinator's error, not the program's
-	inDoubt   bool   // the participants decide how it ends
-	ending    bool   // its era counts it
-	era       uint32 // in which it began to end
+type attemptState struct {
+	began         int64  // the attempt, or the asking to prepare, as Pulse.Clock has it
+	sharedLocks   bool   // see engine.Order
+	wounded       bool   // an older call waits for this one
+	moved         bool   // a shard is not where it was
+	mustAbort     bool   // it is to be aborted
+	blockReported bool   // the gateway knows that the client is blocked
+	confirmed     bool   // all locks were there a moment ago
+	refused       bool   // a participant on another node will never prepare it
+	retainOutcome bool   // all are to remember that it was committed, as one is down
+	failed        bool   // the reply is the coordinator's error, not the program's
+	inDoubt       bool   // the participants decide how it ends
+	inEra         bool   // its era counts it
+	era           uint32 // in which it began to end
 }
 
 // InDoubt tells that the participants decide how the saga ends, whose coordinator has Ended.
-func (f *found) InDoubt() bool { return f.inDoubt }
+func (f *attemptState) InDoubt() bool { return f.inDoubt }
 
 // Failed tells that the reply says why the saga has failed, and is not the program's.
-func (f *found) Failed() bool { return f.failed }
+func (f *attemptState) Failed() bool { return f.failed }
 
 // NewCoordinator returns a coordinator for a call that owns its memory. handed is
 // nil except for a call that was blocked.
-func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handed *Handed) *Coordinator {
+func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handoff *Handoff) *Coordinator {
 	c := &Coordinator{}
-	e.Renew(c, id, call, port)
-	c.handed = handed
+	e.ResetCoordinator(c, id, call, port)
+	c.handoff = handoff
 	return c
 }
 
 // Renew makes c, which has ended or is new, the coordinator of another call.
-func (e *Env) Renew(c *Coordinator, id engine.SagaID, call *Call, port Port) {
-	leaver, _ := port.(Leaver)
-	if leaver != nil && !leaver.Hurries() {
-		leaver = nil
+func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, port Port) {
+	escalator, _ := port.(Escalator)
+	if escalator != nil && !escalator.OnEventLoop() {
+		escalator = nil
 	}
-	*c = Coordinator{env: e, port: port, call: call, id: id, leaver: leaver, links: c.links[:0], round: round{at: c.at[:0]}, memory: c.memory}
+	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, links: c.links[:0], round: round{places: c.places[:0]}, coordinatorBuffers: c.coordinatorBuffers}
 }
 
 // Plans tells whether the call is carried out by a plan, so that memory of a
 // coordinator that has ended is of use.
-func (e *Env) Plans(call *Call) bool { return e.plan(call) != nil }
+func (e *Env) UsesPlan(call *Call) bool { return e.plan(call) != nil }
 
 // Ended tells that nothing is left to do.
 func (c *Coordinator) Ended() bool { return c.phase == ended }
 
 // Answered tells whether the client has its reply.
-func (c *Coordinator) Answered() bool { return c.answered }
+func (c *Coordinator) Replied() bool { return c.replied }
 
 // Start begins an attempt.
 func (c *Coordinator) Start() {
-	c.begin()
+	c.beginAttempt()
 	c.proceed()
 }
 
-func (c *Coordinator) begin() {
+func (c *Coordinator) beginAttempt() {
 	c.phase.to(running)
 	c.noteFailedParticipants()
-	c.attempt, c.topo = c.env.attempts.Add(1), c.env.topology()
-	c.links, c.found, c.round = c.links[:0], found{began: c.env.Pulse.now()}, round{at: c.at[:0]}
-	if plan := c.env.plan(c.call); plan != nil && c.handed == nil {
-		c.run = &c.planned
-		c.run.begin(c.env, c.call, plan)
+	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
+	c.links, c.attemptState, c.round = c.links[:0], attemptState{began: c.env.Liveness.now()}, round{places: c.places[:0]}
+	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
+		c.run = &c.planRun
+		c.run.resetForPlan(c.env, c.call, plan)
 		return
 	}
-	about := &c.env.commands[c.call.Cmd.ID]
-	c.run = c.env.start(c.call, c.leaver != nil, c.env.NewWorkspace != nil && about.Workspace && c.handed == nil && !c.misled)
-	c.shares = c.env.sharing(c.call)
+	spec := &c.env.commands[c.call.Cmd.ID]
+	c.run = c.env.newRun(c.call, c.escalator != nil, c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
+	c.sharedLocks = c.env.sharesLocks(c.call)
 	f := c.env.newFootprint()
 	f.collect(c.call)
 	c.known, c.whole = f.keys, f.whole
@@ -153,16 +153,16 @@ func (c *Coordinator) begin() {
 // proceed goes on until the saga waits for others.
 func (c *Coordinator) proceed() {
 	for !c.posted {
-		if c.over && c.phase < committing {
+		if c.mustAbort && c.phase < committing {
 			c.abort()
 		}
 		if c.phase == aborting && c.refused { // the participant here must not say yes to one that missed the no
-			if i := c.links.unaborted(c.topo.Self); i >= 0 {
-				c.sendEnd(i, engine.RequestAbort)
+			if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
+				c.sendDecision(i, engine.RequestAbort)
 			}
 		}
-		if c.kept && !c.links.awaits() { // each has said that it keeps the outcome, or hears of no later era before
-			c.leave()
+		if c.retainOutcome && !c.links.awaitsReachable() { // each has said that it keeps the outcome, or hears of no later era before
+			c.leaveEra()
 		}
 		if c.waiting > 0 {
 			return
@@ -173,10 +173,10 @@ func (c *Coordinator) proceed() {
 		case concluding:
 			c.conclude()
 		case committing:
-			c.leave()
+			c.leaveEra()
 			c.phase.to(ended)
 		case aborting:
-			c.aborted()
+			c.finishAbort()
 		default:
 			return
 		}
@@ -193,17 +193,17 @@ func (c *Coordinator) advance() {
 	switch more := c.run.next(); {
 	case !more && c.run.tooLarge:
 		c.failTooLarge()
-	case !more && (c.run.long || c.run.misled):
-		c.over = true
+	case !more && (c.run.escalated || c.run.diverged):
+		c.mustAbort = true
 	case !more && c.run.undo:
-		c.failure, c.over = ErrUndone, true
+		c.failure, c.mustAbort = ErrRolledBack, true
 	case !more:
 		c.phase.to(concluding)
 		c.errs = 0
-	case c.run.ask != nil:
-		c.post(c.run.ask)
+	case c.run.localCall != nil:
+		c.post(c.run.localCall)
 	default:
-		c.send(c.run.steps, c.run.to)
+		c.sendRound(c.run.steps, c.run.dest)
 	}
 	if c.posted || c.waiting > 0 {
 		c.run.tx.setWaiting(true)
@@ -214,24 +214,24 @@ func (c *Coordinator) advance() {
 // the program has left for the end.
 func (c *Coordinator) conclude() {
 	switch writes := c.writes(); {
-	case writes && c.run.blocked != nil && !c.told:
-		c.told = true
+	case writes && c.run.blocked != nil && !c.blockReported:
+		c.blockReported = true
 		b := c.run.blocked
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
-	case writes && c.askToPrepare():
+	case writes && c.prepare():
 	case c.run.out.Exceeded():
 		c.failTooLarge()
-	case !c.confirmed && len(c.links) > 1 && c.env.Pulse.doubtful(c.began):
+	case !c.confirmed && len(c.links) > 1 && c.env.Liveness.mayHaveLostLocks(c.began):
 		c.confirmed = true
-		c.steps, c.to, c.at = nil, nil, c.at[:0]
+		c.steps, c.dest, c.places = nil, nil, c.places[:0]
 		for i := range c.links {
 			c.sendRun(i, false)
 		}
 	case writes:
 		c.commit()
-	case len(c.links) > 1 && c.env.Pulse.fenced(): // what it has read here may be older than the rest
-		c.failure, c.over = ErrDown, true
+	case len(c.links) > 1 && c.env.Liveness.fenced(): // what it has read here may be older than the rest
+		c.failure, c.mustAbort = ErrDown, true
 	default:
 		c.reply() // nothing to decide: every read was of this moment
 		c.release()
@@ -239,38 +239,38 @@ func (c *Coordinator) conclude() {
 }
 
 func (c *Coordinator) writes() bool {
-	return len(c.run.final) > 0 || c.run.blocked != nil || slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
+	return len(c.run.finalSteps) > 0 || c.run.blocked != nil || slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
 }
 
 // askToPrepare asks the participants that were not asked yet, and tells whether there are
 // any. Those on this node come first: see coordinator/participant. If all are on this node
 // nobody need be asked, but what the program has left for the end is to be done.
-func (c *Coordinator) askToPrepare() bool {
-	if !c.links.remote(c.topo.Self) && len(c.run.final) == 0 {
+func (c *Coordinator) prepare() bool {
+	if !c.links.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
 		return false
 	}
-	c.steps, c.to = c.run.final, nil
-	if c.run.replies {
-		c.to = &c.run.out
+	c.steps, c.dest = c.run.finalSteps, nil
+	if c.run.finalHasReply {
+		c.dest = &c.run.out
 	}
 	if !c.findParticipants() {
 		return true
 	}
-	now := c.env.Pulse.now()
-	if i := c.links.at(c.topo.Self); i >= 0 && !c.links[i].voted {
+	now := c.env.Liveness.now()
+	if i := c.links.indexOfMember(c.topo.Self); i >= 0 && !c.links[i].prepareSent {
 		c.sendRun(i, true)
 		return true
 	}
 	asked := false
 	for i := range c.links {
-		if !c.links[i].voted {
+		if !c.links[i].prepareSent {
 			c.began = now // who answers this is still there
 			c.sendRun(i, true)
 			asked = true
 		}
 	}
-	if !asked && c.run.replies {
-		c.run.replies = false
+	if !asked && c.run.finalHasReply {
+		c.run.finalHasReply = false
 		c.deliver() // conclude looks at the limit
 	}
 	return asked
@@ -281,16 +281,16 @@ func (c *Coordinator) askToPrepare() bool {
 // as it must wait until what this node has changed is in its log.
 func (c *Coordinator) commit() {
 	c.phase.to(committing)
-	c.tell(engine.RequestCommit)
+	c.broadcastDecision(engine.RequestCommit)
 	c.reply()
 }
 
 // tell tells all participants how the saga ends.
-func (c *Coordinator) tell(how engine.RequestKind) {
-	c.enter()
+func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
+	c.enterEra()
 	for i := range c.links {
-		if c.links[i].reached {
-			c.sendEnd(i, how)
+		if c.links[i].mayHaveArrived {
+			c.sendDecision(i, how)
 		}
 	}
 }
@@ -300,7 +300,7 @@ func (c *Coordinator) tell(how engine.RequestKind) {
 func (c *Coordinator) release() {
 	for i := range c.links {
 		l := &c.links[i]
-		o := c.head(engine.RequestCommit)
+		o := c.newRequest(engine.RequestCommit)
 		o.NoResponse = true
 		c.port.SendRequest(l.to, l.incarnation, o)
 	}
@@ -309,22 +309,22 @@ func (c *Coordinator) release() {
 
 // enter makes the saga count in its era until it has committed everywhere. One that aborts need
 // not: who has forgotten that says No too.
-func (c *Coordinator) enter() {
-	if !c.ending && !c.kept {
-		c.era, c.ending = c.env.Eras.Enter(), true
+func (c *Coordinator) enterEra() {
+	if !c.inEra && !c.retainOutcome {
+		c.era, c.inEra = c.env.Eras.Enter(), true
 	}
 }
 
-func (c *Coordinator) leave() {
-	if c.ending {
+func (c *Coordinator) leaveEra() {
+	if c.inEra {
 		c.env.Eras.Leave(c.era)
-		c.ending = false
+		c.inEra = false
 	}
 }
 
 func (c *Coordinator) reply() {
-	if !c.answered {
-		c.answered = true
+	if !c.replied {
+		c.replied = true
 		c.port.Reply(&c.run.out, c.run.tx.deferred)
 	}
 }
@@ -335,27 +335,27 @@ func (c *Coordinator) post(f func()) {
 }
 
 // Posted goes on after the posted function has run.
-func (c *Coordinator) Posted() {
+func (c *Coordinator) PostDone() {
 	c.posted = false
-	c.yield()
+	c.abortIfWounded()
 	c.proceed()
 }
 
 // Stuck tells that the saga waits at locks of others, also of keys that only what it has left for the end needs.
-func (c *Coordinator) Stuck() bool {
-	return (c.phase == running || c.phase == concluding) && slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.stuck })
+func (c *Coordinator) WaitsForLocks() bool {
+	return (c.phase == running || c.phase == concluding) && slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.waitsForLocks })
 }
 
 // Tick sends orders again that were not answered since the last tick.
 func (c *Coordinator) Tick() {
-	if c.phase == resting {
-		c.begin()
+	if c.phase == awaitingTopology {
+		c.beginAttempt()
 	}
 	for i := range c.links {
-		if l := &c.links[i]; l.waiting && l.quiet {
-			c.repeat(i)
+		if l := &c.links[i]; l.waiting && l.idleSinceTick {
+			c.resend(i)
 		} else {
-			l.quiet = true
+			l.idleSinceTick = true
 		}
 	}
 	c.proceed()
@@ -364,9 +364,9 @@ func (c *Coordinator) Tick() {
 // Abandon ends a coordinator that is not to go on: its program is unwound. If it
 // panics once more, that tells nothing new, and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
-	c.leave()
+	c.leaveEra()
 	for i := range c.links {
-		c.links[i].pay(c.env, c.era)
+		c.links[i].releaseEraHold(c.env, c.era)
 	}
 	c.phase = ended
 	if c.run != nil {
@@ -376,6 +376,6 @@ func (c *Coordinator) Abandon() {
 }
 
 // reading tells whether steps only read.
-func reading(steps []Step) bool {
+func readOnlySteps(steps []Step) bool {
 	return !slices.ContainsFunc(steps, func(s Step) bool { return s.Cmd.Flags&command.ReadOnly == 0 })
 }

@@ -12,28 +12,28 @@ import (
 // until it wants something, which is then in steps or ask. The coordinator provides that and
 // calls next again.
 type run struct {
-	plan    *Plan // nil: it is a coroutine
-	tx      Tx
-	call    Call // of a coroutine, with Block recording instead of blocking
-	out     reply.Writer
-	blocked *Blocked
-	hurries bool   // others wait for this goroutine
-	long    bool   // it was stopped, as it takes too long for this goroutine
-	undo    bool   // all that it has done is to be undone: see Proxy.Undo
-	final   []Step // which the shards carry out when they prepare: see Tx.Finish
-	replies bool   // to the final step is the end of out: see Tx.Last
+	plan          *Plan // nil: it is a coroutine
+	tx            Tx
+	call          Call // of a coroutine, with Block recording instead of blocking
+	out           reply.Writer
+	blocked       *Blocked
+	onEventLoop   bool   // others wait for this goroutine
+	escalated     bool   // it was stopped, as it takes too long for this goroutine
+	undo          bool   // all that it has done is to be undone: see Proxy.Undo
+	finalSteps    []Step // which the shards carry out when they prepare: see Tx.Finish
+	finalHasReply bool   // to the final step is the end of out: see Tx.Last
 
-	copies    bool // the program may have a workspace: it is a script
-	confined  bool // it is a group of scripts that have their keys: it stops if it wants anything more
-	workspace *workspace
-	heard     heard
-	misled    bool // it was stopped, and is to run again without a workspace
+	useWorkspace bool // the program may have a workspace: it is a script
+	confined     bool // it is a group of scripts that have their keys: it stops if it wants anything more
+	workspace    *workspace
+	readahead    readahead
+	diverged     bool // it was stopped, and is to run again without a workspace
 
 	tooLarge bool // it was stopped because it exceeded the reply limit
 
-	steps []Step        // wanted, with
-	to    *reply.Writer // where the replies go
-	ask   func()        // wanted: to be run where Call.Local lives
+	steps     []Step        // wanted, with
+	dest      *reply.Writer // where the replies go
+	localCall func()        // wanted: to be run where Call.Local lives
 
 	coroutine
 }
@@ -51,16 +51,16 @@ type abandoned struct{}
 
 // start returns a run of a program, which begins with the first next. If it hurries, it
 // stops rather than take long.
-func (e *Env) start(call *Call, hurries, withWorkspace bool) *run {
+func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
 	r := &run{}
-	e.resetRun(r, call, hurries, withWorkspace)
+	e.resetRun(r, call, onEventLoop, withWorkspace)
 	return r
 }
 
 // restart is start with the memory of a run that has ended.
-func (e *Env) resetRun(r *run, call *Call, hurries, withWorkspace bool) {
+func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	*r = run{
-		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, hurries: hurries, copies: withWorkspace,
+		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop, useWorkspace: withWorkspace,
 		tx: Tx{buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0], index: r.tx.index}},
 	}
 	if call.Block != nil {
@@ -76,11 +76,11 @@ func (e *Env) resetRun(r *run, call *Call, hurries, withWorkspace bool) {
 			switch p := recover(); p {
 			case nil, any(abandoned{}):
 			case any(escalate{}):
-				r.long = true
+				r.escalated = true
 			case any(tooLarge{}):
 				r.tooLarge = true
-			case any(misled{}):
-				r.misled = true
+			case any(diverged{}):
+				r.diverged = true
 			default:
 				panic(p)
 			}
@@ -89,17 +89,17 @@ func (e *Env) resetRun(r *run, call *Call, hurries, withWorkspace bool) {
 		r.yield = yield
 		if withWorkspace {
 			growStack(0)
-			r.fetch()
+			r.loadDeclaredKeys()
 		}
 		e.programs[call.Cmd.ID](&r.tx)
 		checkLimit(&r.out)
-		r.last()
+		r.deferPendingWrites()
 	})
 }
 
 // begin makes r a run of a plan, with the memory of an earlier one.
-func (r *run) begin(e *Env, call *Call, plan *Plan) {
-	r.plan, r.steps, r.to = plan, nil, nil
+func (r *run) resetForPlan(e *Env, call *Call, plan *Plan) {
+	r.plan, r.steps, r.dest = plan, nil, nil
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
@@ -114,15 +114,15 @@ func (r *run) next() (more bool) {
 		_, more = r.resume()
 		return more
 	}
-	if r.to == nil {
-		r.steps, r.to = r.plan.Steps(&r.tx), &r.tx.scratch
-		if r.plan.Into {
-			r.to = &r.out
+	if r.dest == nil {
+		r.steps, r.dest = r.plan.Steps(&r.tx), &r.tx.scratch
+		if r.plan.AppendReplies {
+			r.dest = &r.out
 		}
 		return len(r.steps) > 0
 	}
-	if !r.plan.Into {
-		r.tx.hand(r.steps)
+	if !r.plan.AppendReplies {
+		r.tx.setReplies(r.steps)
 	}
 	if r.plan.Reply != nil {
 		r.plan.Reply(&r.tx, r.steps)
@@ -138,37 +138,37 @@ func (r *run) stop() {
 }
 
 // want waits until the coordinator has provided what r wants.
-func (r *run) want() {
+func (r *run) await() {
 	if r.confined {
 		panic(escalate{})
 	}
 	if !r.yield(struct{}{}) {
 		panic(abandoned{})
 	}
-	r.steps, r.to, r.ask = nil, nil, nil
+	r.steps, r.dest, r.localCall = nil, nil, nil
 }
 
 // do implements executor. The coordinator fills in the replies.
 func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
 	checkLimit(t.Out)
-	if len(steps) > 0 && !(r.copies && r.alone(t, steps, w)) {
-		r.direct(t, steps, w)
+	if len(steps) > 0 && !(r.useWorkspace && r.tryInWorkspace(t, steps, w)) {
+		r.runAtShards(t, steps, w)
 	}
 	checkLimit(w)
 }
 
 // held implements executor.
-func (r *run) held(*Tx) []*shard.Handle { return nil }
+func (r *run) lockedShards(*Tx) []*shard.Handle { return nil }
 
 // local implements executor.
-func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
+func (r *run) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 	checkLimit(t.Out)
 	if t.scripted && cmd.Flags&command.Sessionless != 0 {
 		t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 		return
 	}
-	r.ask = func() { r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t) }
-	r.want()
+	r.localCall = func() { r.call.Local.RunLocal(cmd, args, &t.DB, t.Out, t) }
+	r.await()
 }
 
 // growStack gives a new goroutine the stack that a script needs. To let it grow step by step inside the interpreter, where each
@@ -176,6 +176,6 @@ func (r *run) local(t *Tx, cmd *command.Info, args [][]byte) {
 //
 //go:noinline
 func growStack(i int) byte {
-	var room [10 << 10]byte
-	return room[i]
+	var frame [10 << 10]byte
+	return frame[i]
 }

@@ -25,27 +25,27 @@ type Env struct {
 	Topology *directory.Store
 	Shards   []*shard.Handle
 
-	Log     *changelog.Log // of changes, nil: the node has none
-	Scripts *script.Engine
-	Running *Running
+	Log           *changelog.Log // of changes, nil: the node has none
+	Scripts       *script.Engine
+	ScriptTracker *ScriptTracker
 	// ScriptsDebug lets scripts call DEBUG, for tests of their replies.
 	ScriptsDebug atomic.Bool
 	Dial         Dial // for MIGRATE
 	// Tracking tells clients which copies of keys are out of date. It is nil where no client can have any.
 	Tracking *engine.Tracking
 	// Ran takes the commands that a script has called, once it has ended. It keeps nothing of the list. It may be nil.
-	Ran func(calls []ScriptCall)
+	OnScriptCalls func(calls []ScriptCall)
 	// Denied takes what a script was denied, on the goroutine of its client. Calls with a User need it.
-	Denied func(client Local, user *acl.User, d acl.Denial)
+	OnDenied func(client Local, user *acl.User, d acl.Denial)
 	// Monitored tells that somebody wants to see the commands that scripts call, with their words.
 	Monitored atomic.Bool
 	// Emptied tells clients to forget all copies, as databases were emptied or exchanged. It may be nil.
-	Emptied func()
+	InvalidateAll func()
 	// Flushed is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil if the reply
 	// need not wait. It may be nil.
-	Flushed func(*Call) (beforeReply func(done func()))
+	OnFlushAll func(*Call) (beforeReply func(done func()))
 
-	Pulse Pulse
+	Liveness Liveness
 	// Tally counts the keys of this node's shards; nil: they are not counted.
 	Tally *engine.KeyCounter
 	// Memory keeps the node within its maxmemory.
@@ -56,7 +56,7 @@ type Env struct {
 	// Cold tells that the node has so many keys that prefetching is worth its cost, see
 	// shard.ColdKeys.
 	Cold   atomic.Bool
-	Slices Slices
+	Slices SliceLimits
 
 	// Config is the configuration of the shards.
 	Config atomic.Pointer[engine.Config]
@@ -67,9 +67,9 @@ type Env struct {
 	// Eras tell participants what they may forget.
 	Eras participant.Eras
 
-	ids      atomic.Uint64 // the last identity of a saga, without the process
-	attempts atomic.Uint64 // the last attempt of any saga
-	seeds    atomic.Uint32 // the last of scripts
+	lastID      atomic.Uint64 // the last identity of a saga, without the process
+	lastAttempt atomic.Uint64 // the last attempt of any saga
+	lastSeed    atomic.Uint32 // the last of scripts
 
 	registry
 
@@ -78,16 +78,16 @@ type Env struct {
 
 // registry has what the package knows of commands. Its slices are by command.Info.ID.
 type registry struct {
-	programs    []Program
-	plans       []*Plan
-	ones        []*command.Info          // Plan.One
-	glances     []func(*Env, *Call) bool // Command.Glance
-	commands    []Command
-	inWorkspace []bool // see the function inWorkspace
-	byName      map[string]*command.Info
-	batchCmd    *command.Info // nil if the table has none
-	repeat      *command.Info // the same
-	DBSize      *command.Info // the same
+	programs      []Program
+	plans         []*Plan
+	singleKey     []*command.Info          // Plan.One
+	fastPaths     []func(*Env, *Call) bool // Command.Glance
+	commands      []Command
+	workspaceSafe []bool // see the function inWorkspace
+	byName        map[string]*command.Info
+	batchCmd      *command.Info // nil if the table has none
+	repeatCmd     *command.Info // the same
+	DBSize        *command.Info // the same
 }
 
 // NewEnv returns an Env in which the table's commands have their programs.
@@ -96,18 +96,18 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 		Table:    table,
 		Topology: &directory.Store{},
 		Memory:   shard.NewMemory(),
-		Slices:   UsualSlices,
-		Scripts:  script.New(script.Options{}), Running: &Running{},
+		Slices:   DefaultSliceLimits,
+		Scripts:  script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
 		registry: registry{
-			programs:    make([]Program, table.Len()),
-			plans:       make([]*Plan, table.Len()),
-			ones:        make([]*command.Info, table.Len()),
-			glances:     make([]func(*Env, *Call) bool, table.Len()),
-			commands:    make([]Command, table.Len()),
-			inWorkspace: make([]bool, table.Len()),
-			byName:      map[string]*command.Info{},
+			programs:      make([]Program, table.Len()),
+			plans:         make([]*Plan, table.Len()),
+			singleKey:     make([]*command.Info, table.Len()),
+			fastPaths:     make([]func(*Env, *Call) bool, table.Len()),
+			commands:      make([]Command, table.Len()),
+			workspaceSafe: make([]bool, table.Len()),
+			byName:        map[string]*command.Info{},
 		},
-		workspaces: make(chan *workspace, keptWorkspaces),
+		workspaces: make(chan *workspace, maxIdleWorkspaces),
 	}
 	bySpec := map[*command.Spec]Command{}
 	for _, c := range commands {
@@ -116,18 +116,18 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 	for _, info := range table.All() {
 		e.byName[info.FullName] = info
 		c := bySpec[info.Spec]
-		e.glances[info.ID] = c.Glance
+		e.fastPaths[info.ID] = c.FastPath
 		if e.programs[info.ID], e.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
 			e.programs[info.ID] = c.Plan.run
 		}
-		e.commands[info.ID], e.inWorkspace[info.ID] = c, inWorkspace(info)
+		e.commands[info.ID], e.workspaceSafe[info.ID] = c, isWorkspaceSafe(info)
 	}
 	for id, plan := range e.plans {
-		if plan != nil && plan.One != "" {
-			e.ones[id] = e.byName[plan.One]
+		if plan != nil && plan.SingleKey != "" {
+			e.singleKey[id] = e.byName[plan.SingleKey]
 		}
 	}
-	e.batchCmd, e.repeat, e.DBSize = e.byName[batchName], e.byName[repeatName], e.byName["dbsize"]
+	e.batchCmd, e.repeatCmd, e.DBSize = e.byName[batchName], e.byName[repeatName], e.byName["dbsize"]
 	e.Open(slots, shards)
 	return e
 }
@@ -143,7 +143,7 @@ func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
 // Redis, the same sequence of seeds begins with each start of the node.
 func (e *Env) scriptSeed() uint32 {
 	const odd = 0x9e3779b1 // near 2^32 divided by the golden ratio: spreads successive seeds
-	return (e.seeds.Add(1) - 1) * odd
+	return (e.lastSeed.Add(1) - 1) * odd
 }
 
 // The identity of a saga has the milliseconds since idEpoch, a sequence number within the
@@ -159,9 +159,9 @@ const (
 // as their clocks agree. now is in Unix milliseconds.
 func (e *Env) NewID(now int64) engine.SagaID {
 	for {
-		was := e.ids.Load()
+		was := e.lastID.Load()
 		id := max(was+1, uint64(max(now-idEpoch, 1))<<idSerialBits)
-		if e.ids.CompareAndSwap(was, id) {
+		if e.lastID.CompareAndSwap(was, id) {
 			return engine.SagaID(id<<idIncarnationBits | uint64(e.Incarnation()))
 		}
 	}
@@ -202,7 +202,7 @@ func (e *Env) Find(name string) *command.Info {
 func (e *Env) ShardOf(key []byte) int { return e.Slots.Shard(slot.Of(key)) }
 
 // strange tells whether the node of a step's shard does not know the step's command.
-func (e *Env) strange(steps []Step) bool {
+func (e *Env) unsupportedSteps(steps []Step) bool {
 	if e.Topology == nil {
 		return false
 	}

@@ -81,7 +81,7 @@ func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
 func (t *Tx) InScript() bool { return t.scripted }
 
 // Complete gives a request what the command with these words says beside its code: keys, arguments, and whether it only reads.
-func Complete(req *script.Request, cmd *command.Info, args [][]byte) reply.Error {
+func ParseScriptArgs(req *script.Request, cmd *command.Info, args [][]byte) reply.Error {
 	n, ok := num.ParseInt(args[2])
 	rest := args[3:]
 	switch {
@@ -105,51 +105,51 @@ func (t *Tx) beginScript(what *script.Request) script.Flags {
 	}
 	req, caller := &t.script.req, &t.script.caller
 	*req = *what
-	flags := declared(t.env.Scripts, req)
+	flags := declaredFlags(t.env.Scripts, req)
 	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
 	return flags
 }
 
 func (t *Tx) runScript(what script.Request) {
-	if why := Complete(&what, t.Cmd, t.Args); why != "" {
-		t.Out.Error(why)
+	if reason := ParseScriptArgs(&what, t.Cmd, t.Args); reason != "" {
+		t.Out.Error(reason)
 		return
 	}
 	flags := t.beginScript(&what)
 	req, caller := &t.script.req, &t.script.caller
-	if t.Call.Gate != nil && !caller.readOnly {
-		if why := t.Call.Gate(withDeclared(0, flags) | command.Stale); why != "" {
-			t.Out.Error(why)
+	if t.Call.Admit != nil && !caller.readOnly {
+		if reason := t.Call.Admit(applyScriptFlags(0, flags) | command.Stale); reason != "" {
+			t.Out.Error(reason)
 			return
 		}
 	}
 	req.Seed, req.Caller = t.env.scriptSeed(), caller
-	if t.exec.hurried() {
+	if t.exec.mustNotBlock() {
 		req.MaxSteps, req.OutOfSteps, req.OnEventLoop = inlineSteps, tooLong, true
-		caller.began = t.env.Running.ticks.Load()
+		caller.startTick = t.env.ScriptTracker.ticks.Load()
 	} else {
-		caller.running = t.env.Running.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
-		defer t.env.Running.end(caller.running)
+		caller.running = t.env.ScriptTracker.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
+		defer t.env.ScriptTracker.end(caller.running)
 		req.Kill = &caller.running.kill
 	}
 	db, from := t.DB, len(t.Out.Buf)
 	err := t.env.Scripts.Run(req, t.Out)
 	t.DB = db
 	if err != nil {
-		unwind(err)
+		repanic(err)
 	}
 	checkLimit(t.Out)
-	caller.passedOn(t.Out.Buf[from:])
-	if t.Call.Ran != nil {
-		t.Call.Ran(caller.calls)
-	} else if t.env.Ran != nil {
-		t.env.Ran(caller.calls)
+	caller.clearPropagatedError(t.Out.Buf[from:])
+	if t.Call.OnScriptCalls != nil {
+		t.Call.OnScriptCalls(caller.calls)
+	} else if t.env.OnScriptCalls != nil {
+		t.env.OnScriptCalls(caller.calls)
 	}
 }
 
 // wallTime returns the time of day in Unix milliseconds.
 func (t *Tx) wallTime() int64 {
-	if wall := t.env.Pulse.Wall; wall != nil {
+	if wall := t.env.Liveness.Wall; wall != nil {
 		return wall()
 	}
 	return t.Now
@@ -158,12 +158,12 @@ func (t *Tx) wallTime() int64 {
 // setWaiting tells Running whether the script that t runs, if there is one, waits instead of executing.
 func (t *Tx) setWaiting(waiting bool) {
 	if t.script != nil && t.script.caller.running != nil {
-		t.env.Running.setWaiting(t.script.caller.running, waiting, t.wallTime())
+		t.env.ScriptTracker.setWaiting(t.script.caller.running, waiting, t.wallTime())
 	}
 }
 
 // unwind goes on with the panic that has ended a script.
-func unwind(err error) {
+func repanic(err error) {
 	var u *unwinding
 	if errors.As(err, &u) {
 		panic(u.panicked)
@@ -183,11 +183,11 @@ func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	default:
 		return cmd.Flags
 	}
-	return withDeclared(cmd.Flags, declared(e.Scripts, &req))
+	return applyScriptFlags(cmd.Flags, declaredFlags(e.Scripts, &req))
 }
 
 // withDeclared returns the flags of a command that runs a script with these flags.
-func withDeclared(flags command.Flag, own script.Flags) command.Flag {
+func applyScriptFlags(flags command.Flag, own script.Flags) command.Flag {
 	if own&script.AllowStale == 0 {
 		flags &^= command.Stale
 	}
@@ -203,7 +203,7 @@ func withDeclared(flags command.Flag, own script.Flags) command.Flag {
 }
 
 // declared returns the flags of the function, or those in the script's first line. One that cannot be read is refused by Run.
-func declared(scripts *script.Engine, req *script.Request) script.Flags {
+func declaredFlags(scripts *script.Engine, req *script.Request) script.Flags {
 	if req.Function != nil {
 		return req.Function.Flags
 	}
@@ -225,20 +225,20 @@ func declared(scripts *script.Engine, req *script.Request) script.Flags {
 
 // scriptCaller runs redis.call inside the script's saga.
 type scriptCaller struct {
-	t        *Tx
-	readOnly bool
-	allowOOM bool           // it may write though there is no memory
-	wrote    bool           // after the first write a script is not stopped in the middle
-	read     bool           // it has called a command that only reads, and the shards know that
-	running  *runningScript // nil on an event loop
-	calls    []ScriptCall
-	kept     int    // bytes of words in calls
-	began    uint64 // tick in which it began there
+	t            *Tx
+	readOnly     bool
+	allowOOM     bool           // it may write though there is no memory
+	wrote        bool           // after the first write a script is not stopped in the middle
+	read         bool           // it has called a command that only reads, and the shards know that
+	running      *runningScript // nil on an event loop
+	calls        []ScriptCall
+	monitorBytes int    // bytes of words in calls
+	startTick    uint64 // tick in which it began there
 }
 
 // Overdue implements script.Preemptor.
 func (c *scriptCaller) Overdue() bool {
-	return c.running == nil && c.t.env.Running.ticks.Load()-c.began >= inlineTicks
+	return c.running == nil && c.t.env.ScriptTracker.ticks.Load()-c.startTick >= inlineTicks
 }
 
 // Call implements script.Caller.
@@ -251,47 +251,47 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	if c.Overdue() {
 		panic(script.Abort{Reason: tooLong})
 	}
-	if c.running != nil && info.Flags&command.Write != 0 && !c.t.env.Running.mayWrite(c.running) {
+	if c.running != nil && info.Flags&command.Write != 0 && !c.t.env.ScriptTracker.mayWrite(c.running) {
 		w.Error(errScriptKilled)
 		return
 	}
-	if err := c.gate(info); err != "" {
+	if err := c.admit(info); err != "" {
 		c.reject(info, err, w)
 		return
 	}
 	out, nested, scripted := c.t.Out, c.t.Nested, c.t.scripted
 	defer func() {
-		c.t.Out, c.t.Nested, c.t.scripted, c.t.unheard = out, nested, scripted, false
+		c.t.Out, c.t.Nested, c.t.scripted, c.t.replyUnused = out, nested, scripted, false
 		w.EndLimit()
 		if p := recover(); p != nil {
 			panic(script.Abort{Reason: &unwinding{p}})
 		}
 	}()
-	c.t.Out, c.t.Nested, c.t.scripted, c.t.unheard = w, true, true, !wanted
+	c.t.Out, c.t.Nested, c.t.scripted, c.t.replyUnused = w, true, true, !wanted
 	from := len(w.Buf)
 	w.Limit(c.t.ReplyLimit())
 	c.t.Run(info, args)
 	checkLimit(w)
-	c.note(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.shown(args)}, w.Buf[from:])
+	c.recordCall(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.monitorArgs(args)}, w.Buf[from:])
 	r, byMessages := c.t.exec.(*run)
 	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !byMessages) {
-		c.read, c.t.scripted, c.t.unheard = true, false, false
-		c.t.remember(c.t.script.req.Keys)
+		c.read, c.t.scripted, c.t.replyUnused = true, false, false
+		c.t.trackKeys(c.t.script.req.Keys)
 	}
 	if byMessages {
-		r.hear(info, w.Buf[from:])
+		r.noteReply(info, w.Buf[from:])
 	}
 }
 
 // reject answers a command that the script may not call; info is nil if there is no such command.
-func (c *scriptCaller) reject(info *command.Info, why reply.Error, w *reply.Writer) {
+func (c *scriptCaller) reject(info *command.Info, reason reply.Error, w *reply.Writer) {
 	from := len(w.Buf)
-	w.Error(why)
-	c.note(ScriptCall{Cmd: info, Rejected: true}, w.Buf[from:])
+	w.Error(reason)
+	c.recordCall(ScriptCall{Cmd: info, Rejected: true}, w.Buf[from:])
 }
 
 // note keeps a call and its answer for the statistics.
-func (c *scriptCaller) note(call ScriptCall, response []byte) {
+func (c *scriptCaller) recordCall(call ScriptCall, response []byte) {
 	if len(c.calls) == maxCalls {
 		return
 	}
@@ -303,7 +303,7 @@ func (c *scriptCaller) note(call ScriptCall, response []byte) {
 }
 
 // passedOn forgets the error of the last call if the script's own reply is that error, as the reply is counted.
-func (c *scriptCaller) passedOn(response []byte) {
+func (c *scriptCaller) clearPropagatedError(response []byte) {
 	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
 		c.calls[n].Error = nil
 	}
@@ -323,33 +323,33 @@ const (
 	// maxCalls is how many calls of one script are counted.
 	maxCalls = 1 << 16
 	// maxShown is how many bytes of words one script keeps for those who monitor. Of later calls they see the names.
-	maxShown = 16 << 20
+	maxMonitorBytes = 16 << 20
 	// sliceHeaderBytes is what each kept argument costs in addition to its content, even if it is empty.
 	sliceHeaderBytes = 24
 )
 
 // shown returns what those who monitor see of a call, nil: there are none, or it is none of their business.
-func (c *scriptCaller) shown(args [][]byte) [][]byte {
+func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	if !c.t.env.Monitored.Load() {
 		return nil
 	}
 	for _, word := range args {
-		c.kept += len(word) + sliceHeaderBytes
+		c.monitorBytes += len(word) + sliceHeaderBytes
 	}
-	if c.kept > maxShown {
+	if c.monitorBytes > maxMonitorBytes {
 		args = args[:1]
 	}
 	return words.Clone(args)
 }
 
 // gate asks whether the node has what the command needs.
-func (c *scriptCaller) gate(info *command.Info) reply.Error {
-	if c.t.Call.Gate != nil && !c.wrote {
+func (c *scriptCaller) admit(info *command.Info) reply.Error {
+	if c.t.Call.Admit != nil && !c.wrote {
 		flags := info.Flags
 		if c.allowOOM {
 			flags &^= command.DenyOOM
 		}
-		if err := c.t.Call.Gate(flags); err != "" {
+		if err := c.t.Call.Admit(flags); err != "" {
 			return err
 		}
 	}
@@ -373,7 +373,7 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	case info.Flags&command.NoScript != 0 && !(info.Flags&command.Debugging != 0 && c.t.env.ScriptsDebug.Load()):
 		return info, errScriptDenied
 	}
-	if err := c.denied(info, args); err != "" {
+	if err := c.checkPermission(info, args); err != "" {
 		return info, err
 	}
 	if c.readOnly && info.Flags&(command.Write|command.MayReplicate) != 0 {
@@ -383,4 +383,4 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 }
 
 // hurried implements executor.
-func (r *run) hurried() bool { return r.hurries }
+func (r *run) mustNotBlock() bool { return r.onEventLoop }

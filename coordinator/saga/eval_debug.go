@@ -7,7 +7,7 @@ import (
 )
 
 // Evaluates tells whether a command is EVAL, or one of its kin that runs a script and not a function.
-func Evaluates(cmd *command.Info) bool {
+func IsEval(cmd *command.Info) bool {
 	return cmd.Spec == &evalSpec || cmd.Spec == &evalRoSpec || cmd.Spec == &evalshaSpec || cmd.Spec == &evalshaRoSpec
 }
 
@@ -27,7 +27,7 @@ func (p Proxy) Call(args [][]byte, w *reply.Writer) {
 	defer func() {
 		r := recover()
 		if abort, ok := r.(script.Abort); ok {
-			unwind(abort)
+			repanic(abort)
 		}
 		if r != nil {
 			panic(r)

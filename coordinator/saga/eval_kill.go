@@ -1,7 +1,7 @@
 package saga
 
 // Killing is what KillSlow has found and done.
-type Killing struct {
+type KillResult struct {
 	Running, Slow, Killed int
 	// Oldest is since when the one that runs for the longest does, Unix milliseconds,
 	// 0: none runs.
@@ -10,10 +10,10 @@ type Killing struct {
 
 // KillSlow ends the scripts of a kind that are slow, but for those that have written: where
 // there are several nodes, which script is to end depends on all of them.
-func (r *Running) KillSlow(kind ScriptKind) (k Killing) {
+func (r *ScriptTracker) KillSlow(kind ScriptKind) (k KillResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, s := range r.of(kind) {
+	for _, s := range r.ofKind(kind) {
 		k.Running++
 		if k.Oldest == 0 || s.since < k.Oldest {
 			k.Oldest = s.since

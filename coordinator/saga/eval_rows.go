@@ -3,12 +3,12 @@ package saga
 import "github.com/troupedb/troupe/shard/command"
 
 var evalCommands = []Command{
-	{Spec: &evalSpec, Run: eval, Computes: true, Hurries: true, Workspace: true},
-	{Spec: &evalRoSpec, Run: eval, Computes: true, Hurries: true, Workspace: true},
-	{Spec: &evalshaSpec, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
-	{Spec: &evalshaRoSpec, Run: evalSHA, Computes: true, Hurries: true, Workspace: true},
-	{Spec: &fcallSpec, Run: fcall, Computes: true, Hurries: true, Workspace: true},
-	{Spec: &fcallRoSpec, Run: fcall, Computes: true, Hurries: true, Workspace: true},
+	{Spec: &evalSpec, Run: eval, Dynamic: true, LoopSafe: true, Workspace: true},
+	{Spec: &evalRoSpec, Run: eval, Dynamic: true, LoopSafe: true, Workspace: true},
+	{Spec: &evalshaSpec, Run: evalSHA, Dynamic: true, LoopSafe: true, Workspace: true},
+	{Spec: &evalshaRoSpec, Run: evalSHA, Dynamic: true, LoopSafe: true, Workspace: true},
+	{Spec: &fcallSpec, Run: fcall, Dynamic: true, LoopSafe: true, Workspace: true},
+	{Spec: &fcallRoSpec, Run: fcall, Dynamic: true, LoopSafe: true, Workspace: true},
 }
 
 var evalSpec = command.Spec{

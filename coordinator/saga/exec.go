@@ -8,7 +8,7 @@ import (
 )
 
 var transactionCommands = []Command{
-	{Spec: &execSpec, Run: transaction, Plan: &Plan{Fits: plain, Steps: queued, Into: true}},
+	{Spec: &execSpec, Run: runExec, Plan: &Plan{Fits: isSimpleExec, Steps: queuedSteps, AppendReplies: true}},
 }
 
 // execRow is the command that a gateway calls for EXEC, with the connection's queue. EXEC's own row
@@ -25,8 +25,8 @@ var execSpec = command.Spec{
 // transaction runs the queue of its call, if nothing that the call watches has changed.
 // If a command fails, its reply is the error and the others run, as in Redis. A SELECT among them
 // holds for the commands after it, and after EXEC.
-func transaction(t *Tx) {
-	if !unchanged(t, t.Call.Watches) {
+func runExec(t *Tx) {
+	if !watchesUnchanged(t, t.Call.Watches) {
 		t.Out.NullArray()
 		return
 	}
@@ -34,26 +34,26 @@ func transaction(t *Tx) {
 	selected := t.DB
 	t.Out.Array(len(t.Call.Queue))
 	for queue := t.Call.Queue; len(queue) > 0; {
-		steps := singles(t, queue)
+		steps := leadingSingleKeySteps(t, queue)
 		if len(steps) > 0 {
-			t.Into(steps)
+			t.DoAndReply(steps)
 		} else {
 			t.Run(queue[0].Cmd, queue[0].Args)
 		}
 		queue = queue[max(len(steps), 1):]
 	}
-	if db := t.DB; db != selected && t.Call.Selected != nil {
-		t.Defer(func() { t.Call.Selected(db) })
+	if db := t.DB; db != selected && t.Call.OnSelect != nil {
+		t.Defer(func() { t.Call.OnSelect(db) })
 	}
 }
 
 // singles returns the steps for the commands on one key each with which a queue begins. They take one round together.
-func singles(t *Tx, queue []Queued) []Step {
+func leadingSingleKeySteps(t *Tx, queue []Queued) []Step {
 	t.steps = t.steps[:0]
 	for i := range queue {
 		cmd, args := queue[i].Cmd, queue[i].Args
 		if cmd.Flags&command.Write != 0 { // a read as an internal step would not count for CLIENT TRACKING
-			cmd = t.env.OnOneKey(cmd, len(args))
+			cmd = t.env.SingleKeyCommand(cmd, len(args))
 		}
 		if cmd.Route != command.RouteSingle || cmd.KeyPos <= 0 {
 			break
@@ -64,7 +64,7 @@ func singles(t *Tx, queue []Queued) []Step {
 }
 
 // plain tells whether a transaction has only commands on one key each, and watches nothing.
-func plain(call *Call) bool {
+func isSimpleExec(call *Call) bool {
 	return len(call.Watches) == 0 && !slices.ContainsFunc(call.Queue, func(q Queued) bool {
 		return q.Cmd.Route != command.RouteSingle || q.Cmd.KeyPos <= 0
 	})
@@ -72,7 +72,7 @@ func plain(call *Call) bool {
 
 // queued returns the commands of a plain transaction. They can all be sent at once, as none depends
 // on one at another shard.
-func queued(t *Tx) []Step {
+func queuedSteps(t *Tx) []Step {
 	t.Out.Array(len(t.Call.Queue))
 	steps := t.Steps(len(t.Call.Queue))
 	for i := range steps {
@@ -83,7 +83,7 @@ func queued(t *Tx) []Step {
 }
 
 // unchanged tells whether no watched key has changed since its WATCH.
-func unchanged(t *Tx, watches []Watch) bool {
+func watchesUnchanged(t *Tx, watches []Watch) bool {
 	if len(watches) == 0 {
 		return true
 	}

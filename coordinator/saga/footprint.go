@@ -15,8 +15,8 @@ type footprint struct {
 	keys []keyRef
 	need shardSet
 	// whole has the shards whose keys the call needs all.
-	whole shardSet
-	scan  []command.KeyPos
+	whole      shardSet
+	keyScratch []command.KeyPos
 }
 
 func (e *Env) newFootprint() footprint {
@@ -54,7 +54,7 @@ func (f *footprint) collect(call *Call) {
 	switch g := call.Batch; {
 	case g == nil:
 		f.add(call)
-	case call.Cmd == f.env.repeat:
+	case call.Cmd == f.env.repeatCmd:
 		f.add(&g.Calls[0])
 	default:
 		for i := range g.Calls {
@@ -79,7 +79,7 @@ func (f *footprint) add(call *Call) {
 	for _, w := range call.Watches {
 		f.addKey(w.Key, w.DB)
 	}
-	if f.anywhere(call) {
+	if f.mayUseAnyShard(call) {
 		for i := range f.env.Slots.Shards() {
 			f.need.add(i)
 		}
@@ -88,18 +88,18 @@ func (f *footprint) add(call *Call) {
 
 // Begins returns the slot with which a call begins that uses shards one after the other, as SCAN does; false: it does not, or
 // it is only about this node.
-func (r *registry) Begins(call *Call) (in uint16, ok bool) {
-	begins := r.commands[call.Cmd.ID].Begins
-	if begins == nil || call.Node != nil {
+func (r *registry) StartSlot(call *Call) (in uint16, ok bool) {
+	begins := r.commands[call.Cmd.ID].StartSlot
+	if begins == nil || call.NodeScope != nil {
 		return 0, false
 	}
 	return begins(call.Args)
 }
 
 // anywhere tells whether the call may find keys on any shard.
-func (f *footprint) anywhere(call *Call) bool {
+func (f *footprint) mayUseAnyShard(call *Call) bool {
 	finds := func(cmd *command.Info, args [][]byte) bool {
-		anywhere := f.env.commands[cmd.ID].Anywhere
+		anywhere := f.env.commands[cmd.ID].AnyShard
 		return anywhere != nil && anywhere(args)
 	}
 	return finds(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return finds(q.Cmd, q.Args) })
@@ -118,15 +118,15 @@ func selectedDB(args [][]byte, db int) int {
 }
 
 func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db int) {
-	if cmd == call.Cmd && f.env.commands[cmd.ID].Begins != nil {
-		if in, ok := f.env.Begins(call); ok {
+	if cmd == call.Cmd && f.env.commands[cmd.ID].StartSlot != nil {
+		if in, ok := f.env.StartSlot(call); ok {
 			f.need.add(f.env.Slots.Shard(in))
 		}
 		return
 	}
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
 		for i := range f.env.Slots.Shards() {
-			if call.concerns(cmd, i) {
+			if call.includesShard(cmd, i) {
 				f.whole.add(i)
 			}
 		}
@@ -138,11 +138,11 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 	if cmd.Route == command.RouteLocal {
 		return
 	}
-	keys, err := command.Keys(cmd, args, f.scan[:0])
+	keys, err := command.Keys(cmd, args, f.keyScratch[:0])
 	if err != nil {
 		return // the program finds the same error and replies with it
 	}
-	f.scan = keys[:0]
+	f.keyScratch = keys[:0]
 	for i := range keys {
 		f.addKey(args[keys[i].Pos], db)
 	}

@@ -17,12 +17,12 @@ import (
 // concurrent use.
 type Runner struct {
 	footprint
-	tx   Tx
-	have shardSet
-	part []*shard.Handle // see held
+	tx         Tx
+	locked     shardSet
+	heldShards []*shard.Handle // see held
 
 	journaling bool
-	happened   bool               // the last call has ended, and will not be undone
+	committed  bool               // the last call has ended, and will not be undone
 	tooLarge   bool               // the last call was undone because it exceeded the reply limit
 	journals   []keyspace.Journal // by shard
 	request    engine.Request
@@ -33,36 +33,36 @@ type Runner struct {
 // NewRunner returns a runner for one goroutine.
 func (e *Env) NewRunner() *Runner {
 	return &Runner{
-		footprint: e.newFootprint(), have: e.newShardSet(),
+		footprint: e.newFootprint(), locked: e.newShardSet(),
 		journals: make([]keyspace.Journal, len(e.Shards)),
 	}
 }
 
 // keptScratch is how many bytes of a buffer for steps' replies are kept between calls.
-const keptScratch = 1 << 20
+const maxScratchBytes = 1 << 20
 
 // escalate unwinds a program that must go on by messages.
 type escalate struct{}
 
 // Undone tells, after Inline has panicked, whether the call was undone.
-func (r *Runner) Undone() bool { return !r.happened }
+func (r *Runner) RolledBack() bool { return !r.committed }
 
 // Inline runs the call. It returns false, and has done nothing, if the call must go by messages.
 // A panic of the program reaches the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
-	r.happened = false
+	r.committed = false
 	r.recording.begin()
-	if glance := r.env.glances[call.Cmd.ID]; glance != nil && glance(r.env, call) {
-		r.sawAll()
-		r.recording.answer(call.Out)
+	if fastPath := r.env.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
+		r.dependOnWholeLog()
+		r.recording.applyTo(call.Out)
 		return true
 	}
 	r.collect(call)
-	if r.remote() || !r.acquireSoon() {
+	if r.needsRemoteShard() || !r.lockShardsWithRetry() {
 		return false
 	}
 	defer r.unlockShards()
-	if r.journaling = writes(call); r.unready(call.Now) {
+	if r.journaling = mayWrite(call); r.mustWait(call.Now) {
 		return false
 	}
 	start, errs := len(call.Out.Buf), call.Out.Errs
@@ -77,7 +77,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 
 // writes tells whether the call may write. Then it runs with journals: it has to be undone if
 // it panics, or finds out that it must go by messages.
-func writes(call *Call) bool {
+func mayWrite(call *Call) bool {
 	if len(call.Queue) == 0 {
 		return call.Cmd.Flags&command.ReadOnly == 0
 	}
@@ -85,17 +85,19 @@ func writes(call *Call) bool {
 }
 
 // Hurries tells whether the call's program stops before it keeps an event loop for long.
-func (e *Env) Hurries(call *Call) bool { return !e.Computes(call) || e.commands[call.Cmd.ID].Hurries }
+func (e *Env) LoopSafe(call *Call) bool {
+	return !e.IsDynamic(call) || e.commands[call.Cmd.ID].LoopSafe
+}
 
 // Computes tells whether the call's program may take long, or use keys that are not known before
 // it runs.
-func (e *Env) Computes(call *Call) bool {
-	return e.computes(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.computes(q.Cmd, q.Args) })
+func (e *Env) IsDynamic(call *Call) bool {
+	return e.isDynamic(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.isDynamic(q.Cmd, q.Args) })
 }
 
-func (r *registry) computes(cmd *command.Info, args [][]byte) bool {
+func (r *registry) isDynamic(cmd *command.Info, args [][]byte) bool {
 	c := &r.commands[cmd.ID]
-	return c.Computes && (c.Declares == nil || !c.Declares(args))
+	return c.Dynamic && (c.DeclaresKeys == nil || !c.DeclaresKeys(args))
 }
 
 // run runs the program. It undoes it, and returns false, if the call must go by messages after
@@ -106,7 +108,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
 	t.Nested, t.deferred, t.then = false, t.deferred[:0], Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
-	if cap(t.scratch.Buf) > keptScratch {
+	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
 	}
 	defer func() {
@@ -114,7 +116,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 			return
 		}
 		call.Out.EndLimit()
-		r.have.each(func(i int) {
+		r.locked.each(func(i int) {
 			e := r.env.Shards[i].Engine
 			e.KS.Rollback(&r.journals[i])
 			r.recording.events = e.DrainEvents(r.recording.events[:0]) // of nothing that has happened
@@ -132,16 +134,16 @@ func (r *Runner) run(call *Call) (ok bool) {
 	r.env.programs[call.Cmd.ID](t)
 	checkLimit(call.Out)
 	call.Out.EndLimit()
-	if r.happened = true; r.journaling {
-		r.have.each(func(i int) { r.env.Shards[i].Engine.KS.Commit(&r.journals[i]) })
+	if r.committed = true; r.journaling {
+		r.locked.each(func(i int) { r.env.Shards[i].Engine.KS.Commit(&r.journals[i]) })
 	}
 	r.record(call.Out)
 	if len(call.Queue) > 0 { // who waits for several keys is served from the one that was ready first
 		for i := range r.keys {
-			r.env.Shards[r.keys[i].shard].Engine.ServeReadyAfterTxn(r.env.Pulse.Wall)
+			r.env.Shards[r.keys[i].shard].Engine.ServeReadyAfterTxn(r.env.Liveness.Wall)
 		}
 	}
-	r.have.each(func(i int) { r.env.Shards[i].Engine.ServeReady() })
+	r.locked.each(func(i int) { r.env.Shards[i].Engine.ServeReady() })
 	for _, f := range t.deferred {
 		f()
 	}
@@ -151,11 +153,11 @@ func (r *Runner) run(call *Call) (ok bool) {
 // acquireTries is how often a call tries to own its shards before it goes by messages.
 // It lets other goroutines run in between. Messages cost twenty times what the call
 // does, and keep the shards busy for others, who then go by messages too.
-const acquireTries = 16
+const lockAttempts = 16
 
-func (r *Runner) acquireSoon() bool {
-	for range acquireTries {
-		if r.acquire() {
+func (r *Runner) lockShardsWithRetry() bool {
+	for range lockAttempts {
+		if r.tryLockShards() {
 			return true
 		}
 		runtime.Gosched()
@@ -164,8 +166,8 @@ func (r *Runner) acquireSoon() bool {
 }
 
 // acquire makes this goroutine the owner of all needed shards, in their order, or of none.
-func (r *Runner) acquire() bool {
-	clear(r.have)
+func (r *Runner) tryLockShards() bool {
+	clear(r.locked)
 	for w, set := range r.need {
 		for ; set != 0; set &= set - 1 {
 			i := w*64 + bits.TrailingZeros64(set)
@@ -173,7 +175,7 @@ func (r *Runner) acquire() bool {
 				r.unlockShards()
 				return false
 			}
-			r.have.add(i)
+			r.locked.add(i)
 		}
 	}
 	return true
@@ -181,26 +183,26 @@ func (r *Runner) acquire() bool {
 
 func (r *Runner) unlockShards() {
 	c := &r.recording
-	r.have.each(func(i int) { // all of them before another goroutine owns one
+	r.locked.each(func(i int) { // all of them before another goroutine owns one
 		e := r.env.Shards[i].Engine
-		c.copies = e.DrainInvalidations(c.copies)
+		c.invalidations = e.DrainInvalidations(c.invalidations)
 		e.Flush()
 	})
-	if len(c.copies) > 0 {
-		r.env.Tracking.Invalidate(c.copies)
-		clear(c.copies)
-		c.copies = c.copies[:0]
+	if len(c.invalidations) > 0 {
+		r.env.Tracking.Invalidate(c.invalidations)
+		clear(c.invalidations)
+		c.invalidations = c.invalidations[:0]
 	}
-	for w, set := range r.have {
+	for w, set := range r.locked {
 		for ; set != 0; set &= set - 1 {
 			r.env.Shards[w*64+bits.TrailingZeros64(set)].Mailbox.Unlock()
 		}
 	}
-	clear(r.have)
+	clear(r.locked)
 }
 
 // remote tells whether another node has one of the shards.
-func (r *Runner) remote() bool {
+func (r *Runner) needsRemoteShard() bool {
 	for w, set := range r.need {
 		for ; set != 0; set &= set - 1 {
 			if r.env.Shards[w*64+bits.TrailingZeros64(set)].RemotePrimary() != 0 {
@@ -213,11 +215,11 @@ func (r *Runner) remote() bool {
 
 // unready tells whether a saga has locked a key that the call needs, or a shard has just moved
 // to another node.
-func (r *Runner) unready(now int64) bool {
-	unready := false
-	r.have.each(func(i int) { unready = unready || r.env.Shards[i].Engine.Closed() })
-	r.whole.each(func(i int) { unready = unready || r.env.Shards[i].Engine.AnyLocked() })
-	if unready {
+func (r *Runner) mustWait(now int64) bool {
+	wait := false
+	r.locked.each(func(i int) { wait = wait || r.env.Shards[i].Engine.Closed() })
+	r.whole.each(func(i int) { wait = wait || r.env.Shards[i].Engine.AnyLocked() })
+	if wait {
 		return true
 	}
 	for i := range r.keys {
@@ -242,7 +244,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		}
 		s := &steps[i]
 		s.from = len(w.Buf)
-		r.recording.did(r.step(t, s, w), w)
+		r.recording.afterStep(r.step(t, s, w), w)
 		s.to = len(w.Buf)
 		if w.Exceeded() && t.copiesData(steps, w) {
 			panic(escalate{}) // the coordinator exempts such a round from the limit
@@ -262,7 +264,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 			continue
 		}
 		in := slot.Of(s.Args[s.Key])
-		if at := r.env.Slots.Shard(in); r.have.has(at) {
+		if at := r.env.Slots.Shard(in); r.locked.has(at) {
 			r.prefetcher.Add(r.env.Shards[at].Engine.KS, t.DB, in, s.Args[s.Key])
 		}
 	}
@@ -290,7 +292,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 		e.Wait(&k, s.Wait)
 		return e
 	}
-	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s), MaxElements: r.env.Slices.Most}
+	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s), MaxElements: r.env.Slices.MaxInline}
 	if r.journaling {
 		e.Step(&r.request, &r.journals[at])
 	} else {
@@ -314,11 +316,11 @@ func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
 // engine returns the engine of a shard that this goroutine owns. A computed key can lead
 // to a shard that it does not own yet: it acquires that if nobody else owns it.
 func (r *Runner) engine(at int) *engine.Engine {
-	if !r.have.has(at) {
+	if !r.locked.has(at) {
 		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryLockSpin() {
 			panic(escalate{})
 		}
-		if r.have.add(at); r.env.Shards[at].Engine.Closed() {
+		if r.locked.add(at); r.env.Shards[at].Engine.Closed() {
 			panic(escalate{})
 		}
 	}
@@ -326,23 +328,23 @@ func (r *Runner) engine(at int) *engine.Engine {
 }
 
 // held implements executor.
-func (r *Runner) held(t *Tx) []*shard.Handle {
-	r.sawAll()
-	r.part = r.part[:0]
+func (r *Runner) lockedShards(t *Tx) []*shard.Handle {
+	r.dependOnWholeLog()
+	r.heldShards = r.heldShards[:0]
 	for i, h := range r.env.Shards {
 		switch {
-		case !t.Call.concerns(t.Cmd, i):
+		case !t.Call.includesShard(t.Cmd, i):
 		case !r.whole.has(i):
 			return nil
 		default:
-			r.part = append(r.part, h)
+			r.heldShards = append(r.heldShards, h)
 		}
 	}
-	return r.part
+	return r.heldShards
 }
 
 // local implements executor.
-func (r *Runner) local(t *Tx, cmd *command.Info, args [][]byte) {
+func (r *Runner) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 	if t.Call.Local == nil { // the connection is another node's
 		panic(escalate{})
 	}
@@ -351,4 +353,4 @@ func (r *Runner) local(t *Tx, cmd *command.Info, args [][]byte) {
 }
 
 // hurried implements executor.
-func (r *Runner) hurried() bool { return true }
+func (r *Runner) mustNotBlock() bool { return true }

@@ -54,7 +54,7 @@ func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
 
 // mayExceedLimit reports whether the current round is exempt from the reply limit.
 func (c *Coordinator) mayExceedLimit() bool {
-	return c.run.plan == nil && c.to != nil && c.run.tx.copiesData(c.steps, c.to)
+	return c.run.plan == nil && c.dest != nil && c.run.tx.copiesData(c.steps, c.dest)
 }
 
 // allowance returns the allowance for the current round. Rounds are examined for an exemption only after one has
@@ -67,18 +67,18 @@ func (c *Coordinator) allowance() engine.LimitClass {
 }
 
 // exceeded aborts an attempt whose round was too large for a participant.
-func (c *Coordinator) exceeded() {
+func (c *Coordinator) onRoundTooLarge() {
 	switch {
-	case c.over: // another participant has already ended this attempt
+	case c.mustAbort: // another participant has already ended this attempt
 	case !c.largeInput && c.mayExceedLimit():
-		c.largeInput, c.over = true, true
+		c.largeInput, c.mustAbort = true, true
 	default:
 		c.failTooLarge()
 	}
 }
 
 // failTooLarge aborts the saga without retrying it.
-func (c *Coordinator) failTooLarge() { c.failure, c.over = c.call.Allowance.LimitError(), true }
+func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
 
 // noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,
 // because those steps may have caused the failure. The calls of a group keep the mark when they run separately.
@@ -89,7 +89,7 @@ func (c *Coordinator) noteFailedParticipants() {
 	d := c.env.topology()
 	failed := func(l link) bool {
 		m := d.Member(l.to)
-		return l.sent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == directory.Down)
+		return l.stepsSent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == directory.Down)
 	}
 	if !slices.ContainsFunc(c.links, failed) {
 		return

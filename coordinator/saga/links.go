@@ -9,19 +9,19 @@ import (
 
 // link is what a coordinator knows of a participant.
 type link struct {
-	to          directory.MemberNumber
-	incarnation directory.IncarnationID
-	owed        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
-	round       uint32
-	kind        engine.RequestKind // of the last order
-	reached     bool               // one may have arrived
-	voted       bool               // it was asked to prepare
-	waiting     bool               // it is not answered yet
-	quiet       bool               // since the last tick nothing was sent
-	stuck       bool               // it waits for locks
-	wrote       bool
-	sent        bool // steps were sent to it, rather than refused by this node
-	lost        bool // it became unreachable before the attempt was decided
+	to             directory.MemberNumber
+	incarnation    directory.IncarnationID
+	heldFor        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
+	round          uint32
+	kind           engine.RequestKind // of the last order
+	mayHaveArrived bool               // one may have arrived
+	prepareSent    bool               // it was asked to prepare
+	waiting        bool               // it is not answered yet
+	idleSinceTick  bool               // since the last tick nothing was sent
+	waitsForLocks  bool               // it waits for locks
+	wrote          bool
+	stepsSent      bool // steps were sent to it, rather than refused by this node
+	lost           bool // it became unreachable before the attempt was decided
 
 	// What the last round has answered.
 	out  []byte
@@ -32,7 +32,7 @@ type link struct {
 type links []link
 
 // at returns the index of the participant at a member, -1 if there is none.
-func (list links) at(n directory.MemberNumber) int {
+func (list links) indexOfMember(n directory.MemberNumber) int {
 	for i := range list {
 		if list[i].to == n {
 			return i
@@ -42,7 +42,7 @@ func (list links) at(n directory.MemberNumber) int {
 }
 
 // from returns the index of the participant for which a process answers, -1 if there is none.
-func (list links) from(p directory.IncarnationID, e *Env) int {
+func (list links) indexOfIncarnation(p directory.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
 		return i
 	}
@@ -55,34 +55,34 @@ func (list links) from(p directory.IncarnationID, e *Env) int {
 
 // promised reports whether a participant on another node may have voted to commit, and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
-func (list links) promised(d *directory.Topology) bool {
+func (list links) mayHaveVoted(d *directory.Topology) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
 		m, _ := d.Successor(l.incarnation)
-		return l.voted && l.reached && m != nil && m.Number != d.Self
+		return l.prepareSent && l.mayHaveArrived && m != nil && m.Number != d.Self
 	})
 }
 
 // remote tells whether a participant is at another member than self.
-func (list links) remote(self directory.MemberNumber) bool {
+func (list links) anyRemote(self directory.MemberNumber) bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
 }
 
 // awaits tells whether a participant has not answered that can be reached.
-func (list links) awaits() bool {
-	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && l.owed == 0 })
+func (list links) awaitsReachable() bool {
+	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && l.heldFor == 0 })
 }
 
 // pay notes that the participant need not be told any more to keep the outcome of a saga of this era.
-func (l *link) pay(e *Env, era uint32) {
-	if l.owed != 0 {
-		e.Eras.Pay(l.owed, era)
-		l.owed = 0
+func (l *link) releaseEraHold(e *Env, era uint32) {
+	if l.heldFor != 0 {
+		e.Eras.Release(l.heldFor, era)
+		l.heldFor = 0
 	}
 }
 
 // memory is used again by the coordinator's next call.
-type memory struct {
-	planned run
+type coordinatorBuffers struct {
+	planRun run
 	request engine.SagaRequest
 	work    []int32 // by shard: its place in the order's Work, from 1 on
 	starts  []int32 // by that place: how many replies come before
@@ -91,20 +91,20 @@ type memory struct {
 }
 
 // Memory returns about how many bytes of replies there is room for.
-func (m *memory) Memory() int {
-	return cap(m.replies) + cap(m.planned.out.Buf) + cap(m.planned.tx.scratch.Buf)
+func (m *coordinatorBuffers) Memory() int {
+	return cap(m.replies) + cap(m.planRun.out.Buf) + cap(m.planRun.tx.scratch.Buf)
 }
 
 // keep returns an answer's replies for as long as they are needed.
-func (m *memory) keep(a *engine.SagaResponse) (out []byte, ends []int) {
+func (m *coordinatorBuffers) saveReplies(a *engine.SagaResponse) (out []byte, ends []int) {
 	n, k := len(m.replies), len(m.ends)
 	m.replies, m.ends = append(m.replies, a.Out...), append(m.ends, a.Ends...)
 	return m.replies[n:len(m.replies):len(m.replies)], m.ends[k:len(m.ends):len(m.ends)]
 }
 
 // unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
-func (list links) unaborted(to directory.MemberNumber) int {
-	if i := list.at(to); i >= 0 && list[i].reached && list[i].kind != engine.RequestAbort {
+func (list links) indexToAbort(to directory.MemberNumber) int {
+	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
 		return i
 	}
 	return -1

@@ -9,23 +9,23 @@ import (
 
 // Own returns a copy of the call with its own words and its own output buffer, for a call that
 // outlives the caller's turn.
-func (c *Call) Own() *Call {
-	own := &Call{}
-	c.OwnInto(own, &words.List{}, &reply.Writer{})
-	return own
+func (c *Call) Clone() *Call {
+	clone := &Call{}
+	c.CloneInto(clone, &words.List{}, &reply.Writer{})
+	return clone
 }
 
 // OwnInto is Own, but uses the memory of own's queue, of list and of out.
-func (c *Call) OwnInto(own *Call, list *words.List, out *reply.Writer) {
-	queue := append(own.Queue[:0], c.Queue...)
+func (c *Call) CloneInto(dst *Call, list *words.List, out *reply.Writer) {
+	queue := append(dst.Queue[:0], c.Queue...)
 	for i := range queue {
 		queue[i].Args = list.Clone(queue[i].Args)
 	}
-	*own = *c
-	own.Args, own.Queue, own.Out = list.Clone(c.Args), queue, out
-	own.Watches = slices.Clone(c.Watches)
-	for i := range own.Watches {
-		own.Watches[i].Key = slices.Clone(own.Watches[i].Key)
+	*dst = *c
+	dst.Args, dst.Queue, dst.Out = list.Clone(c.Args), queue, out
+	dst.Watches = slices.Clone(c.Watches)
+	for i := range dst.Watches {
+		dst.Watches[i].Key = slices.Clone(dst.Watches[i].Key)
 	}
 	out.Buf, out.Proto, out.Errs = out.Buf[:0], c.Out.Proto, 0
 }

@@ -9,12 +9,12 @@ import (
 type phase uint8
 
 const (
-	idle       phase = iota
-	running          // the program goes on with them
-	concluding       // it has ended: are all participants ready to commit?
-	committing       // they were, and are being told
-	aborting         // they are being told, and the call is to run again or has failed
-	resting          // until there is a newer directory
+	idle             phase = iota
+	running                // the program goes on with them
+	concluding             // it has ended: are all participants ready to commit?
+	committing             // they were, and are being told
+	aborting               // they are being told, and the call is to run again or has failed
+	awaitingTopology       // until there is a newer directory
 	ended
 )
 
@@ -37,13 +37,13 @@ var transitions = [ended + 1][]phase{
 		ended, // all know of it
 	},
 	aborting: {
-		running,    // all have undone it: the next attempt
-		resting,    // the same, but the directory that has misled this attempt is still the newest
-		ended,      // the call has failed, or goes on elsewhere
-		committing, // too late: the participants have committed by themselves
-		aborting,   // the coordinator has panicked, and tells all again
+		running,          // all have undone it: the next attempt
+		awaitingTopology, // the same, but the directory that has misled this attempt is still the newest
+		ended,            // the call has failed, or goes on elsewhere
+		committing,       // too late: the participants have committed by themselves
+		aborting,         // the coordinator has panicked, and tells all again
 	},
-	resting: {
+	awaitingTopology: {
 		running,    // a tick
 		ended,      // the node has lost its lease
 		committing, // a late answer: as from aborting

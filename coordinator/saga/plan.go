@@ -13,9 +13,9 @@ type Plan struct {
 	// Steps returns the steps; nil: it has replied already.
 	Steps func(*Tx) []Step
 	// Into appends the steps' replies to the client's, after what Steps has written.
-	Into bool
+	AppendReplies bool
 	// One names the engine command that does the same as a call on one key; "": there is none.
-	One string
+	SingleKey string
 	// Reply writes the rest of the client's reply; nil: there is none.
 	Reply func(*Tx, []Step)
 }
@@ -26,8 +26,8 @@ func (p *Plan) run(t *Tx) {
 	switch {
 	case steps == nil:
 		return
-	case p.Into:
-		t.Into(steps)
+	case p.AppendReplies:
+		t.DoAndReply(steps)
 	default:
 		t.Do(steps)
 	}
@@ -38,8 +38,8 @@ func (p *Plan) run(t *Tx) {
 
 // OnOneKey returns the command as which a call of so many words is to run: an engine command if it
 // is on one key and does no more than that, else cmd itself.
-func (r *registry) OnOneKey(cmd *command.Info, argc int) *command.Info {
-	if one := r.ones[cmd.ID]; one != nil && argc == 2 {
+func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
+	if one := r.singleKey[cmd.ID]; one != nil && argc == 2 {
 		return one
 	}
 	return cmd

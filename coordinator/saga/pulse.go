@@ -16,11 +16,11 @@ const (
 	confirmAfter = catalog.MinRestartTime
 	// shakenFor is for how many milliseconds after a time without a lease a node's coordinators
 	// always ask: other nodes may learn late that it was down, and later still that it is up.
-	shakenFor = 30_000
+	confirmAfterLapse = 30_000
 )
 
 // Pulse tells a node's coordinators whether locks may have been lost.
-type Pulse struct {
+type Liveness struct {
 	// Clock is a monotonic time in milliseconds; nil: coordinators never ask.
 	Clock func() int64
 	// Wall is the time of day in Unix milliseconds; nil: no time passes during a call.
@@ -28,30 +28,30 @@ type Pulse struct {
 	// Fenced tells that the node has no lease, so that its shards may be another node's by now; nil: it always has one.
 	Fenced func() bool
 	// steady is the end of shakenFor, by Clock.
-	steady atomic.Int64
+	confirmUntil atomic.Int64
 }
 
 // Lapsed is to be called when the node has a lease again after one had run out.
-func (p *Pulse) Lapsed() {
+func (p *Liveness) LeaseRegained() {
 	if p.Clock != nil {
-		p.steady.Store(p.Clock() + shakenFor)
+		p.confirmUntil.Store(p.Clock() + confirmAfterLapse)
 	}
 }
 
-func (p *Pulse) now() int64 {
+func (p *Liveness) now() int64 {
 	if p.Clock == nil {
 		return 0
 	}
 	return p.Clock()
 }
 
-func (p *Pulse) fenced() bool { return p.Fenced != nil && p.Fenced() }
+func (p *Liveness) fenced() bool { return p.Fenced != nil && p.Fenced() }
 
 // doubtful tells whether a lock may have been lost since a time.
-func (p *Pulse) doubtful(since int64) bool {
+func (p *Liveness) mayHaveLostLocks(since int64) bool {
 	if p.Clock == nil {
 		return false
 	}
 	now := p.Clock()
-	return now-since >= confirmAfter || now < p.steady.Load()
+	return now-since >= confirmAfter || now < p.confirmUntil.Load()
 }

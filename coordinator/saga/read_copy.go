@@ -14,18 +14,18 @@ var makers = shard.Makers()
 // so the command runs in a workspace with the key's value. Large values are left to the owner, and so are keys that soon expire, as
 // the owner's clock decides that.
 func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
-	if r.Cmd.Flags&command.ReadOnly == 0 || !e.inWorkspace[r.Cmd.ID] {
+	if r.Cmd.Flags&command.ReadOnly == 0 || !e.workspaceSafe[r.Cmd.ID] {
 		return false
 	}
 	var k keyspace.Key
 	from.Key(&k, r.DB, r.Args[r.Key])
 	image, expiry, ok := keyspace.AppendSmallImage(nil, from, &k, MaxWorkspaceValue)
-	if !ok || expiry != 0 && expiry < max(r.Now, from.Now())+workspaceMargin {
+	if !ok || expiry != 0 && expiry < max(r.Now, from.Now())+workspaceMinTTL {
 		return false
 	}
 	d := e.openWorkspace(r.Now)
 	defer e.closeWorkspace(d)
-	d.inside = true
+	d.executing = true
 	if ks := d.engine.KS; len(image) > 0 {
 		ks.Key(&k, r.DB, r.Args[r.Key])
 		ks.SetJournal(&d.journal)
@@ -35,7 +35,7 @@ func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
 	start := len(r.Out.Buf)
 	r.Out.Limit(e.Config.Load().ReplyLimit(engine.Normal))
 	d.engine.Step(r, &d.journal)
-	if d.inside = false; r.Out.EndLimit() {
+	if d.executing = false; r.Out.EndLimit() {
 		r.Out.Buf = r.Out.Buf[:start]
 		r.Out.Error(reply.ErrTooLarge)
 	}

@@ -10,30 +10,30 @@ import (
 // recording collects what an inline call does for the node's log. Its changes on all of its shards
 // are one record.
 type recording struct {
-	after  uint64                // the position that its reply depends on, see reply.Writer.After
-	events engine.Events         // in their order, to be sent once the record is in the log
-	copies []engine.Invalidation // of which clients have copies
-	shards []*changelog.Shard    // scratch
-	feeds  []*feed.Shard         // scratch
+	after         uint64                // the position that its reply depends on, see reply.Writer.After
+	events        engine.Events         // in their order, to be sent once the record is in the log
+	invalidations []engine.Invalidation // of which clients have copies
+	shards        []*changelog.Shard    // scratch
+	feeds         []*feed.Shard         // scratch
 }
 
 func (c *recording) begin() { c.after, c.events = 0, c.events[:0] }
 
 // did is called after a step, which has replied to w.
-func (c *recording) did(e *engine.Engine, w *reply.Writer) {
+func (c *recording) afterStep(e *engine.Engine, w *reply.Writer) {
 	if e.Changelog() != nil {
 		c.after = max(c.after, w.After)
 	}
 	c.events = e.DrainEvents(c.events)
 }
 
-func (c *recording) answer(out *reply.Writer) { out.After = max(out.After, c.after) }
+func (c *recording) applyTo(out *reply.Writer) { out.After = max(out.After, c.after) }
 
 // record appends the record, at the end of the call.
 func (r *Runner) record(out *reply.Writer) {
 	c := &r.recording
 	c.shards, c.feeds = c.shards[:0], c.feeds[:0]
-	r.have.each(func(i int) {
+	r.locked.each(func(i int) {
 		e := r.env.Shards[i].Engine
 		if s := e.Feed(); s != nil {
 			c.feeds = append(c.feeds, s)
@@ -44,7 +44,7 @@ func (r *Runner) record(out *reply.Writer) {
 	})
 	if len(c.shards) > 0 {
 		c.after = max(c.after, changelog.AppendCombined(c.shards))
-		c.answer(out)
+		c.applyTo(out)
 	}
 	if len(c.feeds) > 0 {
 		feed.FlushCombined(c.feeds)
@@ -56,7 +56,7 @@ func (r *Runner) record(out *reply.Writer) {
 
 // sawAll makes the reply depend on all changes of the node so far. It is for calls that have read
 // engines directly.
-func (r *Runner) sawAll() {
+func (r *Runner) dependOnWholeLog() {
 	if log := r.env.Log; log != nil {
 		r.recording.after = log.Last()
 	}

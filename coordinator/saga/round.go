@@ -11,10 +11,10 @@ import (
 // round is the steps that participants have been asked to run, nil: only whether they are
 // still there.
 type round struct {
-	steps []Step
-	to    *reply.Writer // for their replies, nil: nobody wants them
-	at    []stepPlace   // of each step
-	errs  uint64        // error replies
+	steps  []Step
+	dest   *reply.Writer  // for their replies, nil: nobody wants them
+	places []stepLocation // of each step
+	errs   uint64         // error replies
 
 	// What is known before the program runs, and locked with the first round.
 	known []keyRef
@@ -22,12 +22,12 @@ type round struct {
 }
 
 // stepPlace is where a step has gone, and which of its participant's replies is to it.
-type stepPlace struct{ link, shard, reply int32 }
+type stepLocation struct{ link, shard, reply int32 }
 
 // link returns the index of the participant that has a shard, a new one if there is none.
-func (c *Coordinator) link(shard int) int {
+func (c *Coordinator) linkFor(shard int) int {
 	primary := c.topo.Assignments[shard].Primary
-	if i := c.links.at(primary); i >= 0 {
+	if i := c.links.indexOfMember(primary); i >= 0 {
 		return i
 	}
 	l := link{to: primary}
@@ -40,18 +40,18 @@ func (c *Coordinator) link(shard int) int {
 
 // findParticipants finds the participant of each step; false: one does not know its command.
 func (c *Coordinator) findParticipants() bool {
-	if c.env.strange(c.steps) {
-		c.failure, c.over = ErrOlder, true
+	if c.env.unsupportedSteps(c.steps) {
+		c.failure, c.mustAbort = ErrUnsupported, true
 		return false
 	}
-	c.at = c.at[:0]
+	c.places = c.places[:0]
 	for i := range c.steps {
 		s := &c.steps[i]
 		shard := s.Shard
 		if s.Key > 0 && s.Each == nil {
 			shard = c.env.ShardOf(s.Args[s.Key])
 		}
-		c.at = append(c.at, stepPlace{link: int32(c.link(shard)), shard: int32(shard)})
+		c.places = append(c.places, stepLocation{link: int32(c.linkFor(shard)), shard: int32(shard)})
 	}
 	return true
 }
@@ -59,47 +59,47 @@ func (c *Coordinator) findParticipants() bool {
 // send sends a round of the program's steps. If it is the only one, which a plan knows, and
 // writes, it also asks to prepare: those on this node first, and others only if that is
 // prepared, see coordinator/participant.
-func (c *Coordinator) send(steps []Step, to *reply.Writer) {
-	if c.steps, c.to = steps, to; !c.findParticipants() {
+func (c *Coordinator) sendRound(steps []Step, to *reply.Writer) {
+	if c.steps, c.dest = steps, to; !c.findParticipants() {
 		return
 	}
 	first := c.whole != nil // of a program
 	if first {
-		c.meetKnown()
+		c.linkKnownShards()
 	}
 	vote := false
 	if c.run.plan != nil {
-		c.shares = reading(steps)
-		vote = !c.shares && c.links.remote(c.topo.Self)
+		c.sharedLocks = readOnlySteps(steps)
+		vote = !c.sharedLocks && c.links.anyRemote(c.topo.Self)
 	}
 	c.replies, c.ends, c.errs = c.replies[:0], c.ends[:0], 0
-	self := c.links.at(c.topo.Self)
-	if self >= 0 && (first || c.concerns(self)) {
+	self := c.links.indexOfMember(c.topo.Self)
+	if self >= 0 && (first || c.hasStepsFor(self)) {
 		c.sendRun(self, vote)
 		vote = vote && !c.links[self].waiting
 	}
 	for i := range c.links {
-		if i != self && (first || c.concerns(i)) {
-			c.sendRun(i, vote && !c.over) // else one has refused at once, perhaps the one here, which would count as prepared
+		if i != self && (first || c.hasStepsFor(i)) {
+			c.sendRun(i, vote && !c.mustAbort) // else one has refused at once, perhaps the one here, which would count as prepared
 		}
 	}
 	c.known, c.whole = nil, nil
 }
 
 // meetKnown makes links for all that is known to be needed.
-func (c *Coordinator) meetKnown() {
+func (c *Coordinator) linkKnownShards() {
 	for i := range c.known {
-		c.link(c.known[i].shard)
+		c.linkFor(c.known[i].shard)
 	}
-	c.whole.each(func(shard int) { c.link(shard) })
-	if c.handed != nil {
-		c.link(c.handed.Shard)
+	c.whole.each(func(shard int) { c.linkFor(shard) })
+	if c.handoff != nil {
+		c.linkFor(c.handoff.Shard)
 	}
 }
 
 // concerns tells whether a participant has steps in this round.
-func (r *round) concerns(i int) bool {
-	return slices.ContainsFunc(r.at, func(p stepPlace) bool { return int(p.link) == i })
+func (r *round) hasStepsFor(i int) bool {
+	return slices.ContainsFunc(r.places, func(p stepLocation) bool { return int(p.link) == i })
 }
 
 // sendRun sends a participant its part of the round, unless one before it has answered at once that all have committed.
@@ -109,17 +109,17 @@ func (c *Coordinator) sendRun(i int, vote bool) {
 	}
 	l := &c.links[i]
 	l.round++
-	l.voted = l.voted || vote
+	l.prepareSent = l.prepareSent || vote
 	l.out, l.ends = nil, nil
-	c.dispatch(i, c.part(i, vote))
+	c.dispatch(i, c.buildRunRequest(i, vote))
 }
 
 // part returns the order with a participant's part of the round.
-func (c *Coordinator) part(i int, vote bool) *engine.SagaRequest {
-	o, l := c.head(engine.RequestRun), &c.links[i]
-	o.Round, o.Proto, o.ReadOnly, o.DiscardReplies = l.round, reply.RESP2, c.shares, c.to == nil
-	if o.Limits = c.allowance(); c.to != nil {
-		o.Proto = c.to.Proto
+func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
+	o, l := c.newRequest(engine.RequestRun), &c.links[i]
+	o.Round, o.Proto, o.ReadOnly, o.DiscardReplies = l.round, reply.RESP2, c.sharedLocks, c.dest == nil
+	if o.Limits = c.allowance(); c.dest != nil {
+		o.Proto = c.dest.Proto
 	}
 	if vote {
 		for j := range c.links {
@@ -129,8 +129,8 @@ func (c *Coordinator) part(i int, vote bool) *engine.SagaRequest {
 	if len(c.work) != c.env.Slots.Shards() {
 		c.work = make([]int32, c.env.Slots.Shards())
 	}
-	for n := range c.at {
-		if p := &c.at[n]; int(p.link) == i {
+	for n := range c.places {
+		if p := &c.places[n]; int(p.link) == i {
 			w := c.workOn(o, int(p.shard))
 			p.reply = int32(len(w.Steps))
 			w.Steps = append(w.Steps, c.stepFor(&c.steps[n]))
@@ -139,7 +139,7 @@ func (c *Coordinator) part(i int, vote bool) *engine.SagaRequest {
 	if l.round == 1 {
 		c.lockKnown(o, i)
 	}
-	c.number(o, i)
+	c.indexReplies(o, i)
 	for n := range o.Work {
 		c.work[o.Work[n].Shard] = 0
 	}
@@ -166,7 +166,7 @@ func (c *Coordinator) workOn(o *engine.SagaRequest, shard int) *engine.Work {
 func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 	step := engine.SagaStep{Cmd: s.Cmd, DB: c.run.tx.DB, Key: s.Key, Args: s.Args, Each: s.Each, Wait: s.Wait, Client: c.run.tx.clientOf(s)}
 	step.Expect = s.expect
-	if h := c.handed; h != nil && s.Wait != nil && h.DB == step.DB && string(h.Key) == string(s.Args[s.Key]) {
+	if h := c.handoff; h != nil && s.Wait != nil && h.DB == step.DB && string(h.Key) == string(s.Args[s.Key]) {
 		step.Position = h.Position
 	}
 	return step
@@ -175,34 +175,34 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 // lockKnown adds the locks of known keys that no step names.
 func (c *Coordinator) lockKnown(o *engine.SagaRequest, i int) {
 	c.whole.each(func(shard int) {
-		if c.link(shard) == i {
+		if c.linkFor(shard) == i {
 			w := c.workOn(o, shard)
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{All: true}})
 		}
 	})
 	for n := range c.known {
 		k := &c.known[n]
-		if c.link(k.shard) != i {
+		if c.linkFor(k.shard) != i {
 			continue
 		}
-		if w := c.workOn(o, k.shard); len(w.Steps) > maxSearchedSteps || !named(w, k) {
+		if w := c.workOn(o, k.shard); len(w.Steps) > maxSearchedSteps || !hasStepOn(w, k) {
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(k.db), Name: string(k.name)}})
 		}
 	}
-	if h := c.handed; h != nil && c.link(h.Shard) == i {
+	if h := c.handoff; h != nil && c.linkFor(h.Shard) == i {
 		w := c.workOn(o, h.Shard)
 		w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(h.DB), Name: string(h.Key)}, Serve: true})
 	}
 }
 
 // number makes the places of replies, which were counted by shard, count for the participant.
-func (c *Coordinator) number(o *engine.SagaRequest, i int) {
+func (c *Coordinator) indexReplies(o *engine.SagaRequest, i int) {
 	c.starts = append(c.starts[:0], 0)
 	for n := range o.Work {
 		c.starts = append(c.starts, c.starts[n]+int32(len(o.Work[n].Steps)))
 	}
-	for n := range c.at {
-		if p := &c.at[n]; int(p.link) == i {
+	for n := range c.places {
+		if p := &c.places[n]; int(p.link) == i {
 			p.reply += c.starts[c.work[p.shard]-1]
 		}
 	}
@@ -213,7 +213,7 @@ func (c *Coordinator) number(o *engine.SagaRequest, i int) {
 const maxSearchedSteps = 64
 
 // named tells whether a step of w is on the key.
-func named(w *engine.Work, k *keyRef) bool {
+func hasStepOn(w *engine.Work, k *keyRef) bool {
 	for i := range w.Steps {
 		s := &w.Steps[i]
 		if s.Key > 0 && s.DB == k.db && string(s.Args[s.Key]) == string(k.name) {
@@ -226,12 +226,12 @@ func named(w *engine.Work, k *keyRef) bool {
 // deliver puts the replies of the round where the program wants them, in the
 // order of its steps. It returns false if they exceed the limit of that writer.
 func (c *Coordinator) deliver() (complete bool) {
-	if c.to == nil {
+	if c.dest == nil {
 		return true
 	}
-	w := c.to
+	w := c.dest
 	w.Buf = slices.Grow(w.Buf, len(c.replies))
-	for i, p := range c.at {
+	for i, p := range c.places {
 		l, from := &c.links[p.link], 0
 		if p.reply > 0 {
 			from = l.ends[p.reply-1]
@@ -242,15 +242,15 @@ func (c *Coordinator) deliver() (complete bool) {
 		s.to = len(w.Buf)
 	}
 	w.Errs += c.errs
-	c.steps, c.to = nil, nil
+	c.steps, c.dest = nil, nil
 	return !w.Exceeded()
 }
 
 // head returns an empty order, whose memory is the coordinator's.
-func (c *Coordinator) head(kind engine.RequestKind) *engine.SagaRequest {
+func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
 	era := c.era
-	if !c.ending && !c.kept {
-		era = c.env.Eras.Now()
+	if !c.inEra && !c.retainOutcome {
+		era = c.env.Eras.Current()
 	}
 	o := &c.request
 	*o = engine.SagaRequest{
@@ -261,10 +261,10 @@ func (c *Coordinator) head(kind engine.RequestKind) *engine.SagaRequest {
 }
 
 // sendEnd tells a participant how the saga ends.
-func (c *Coordinator) sendEnd(i int, kind engine.RequestKind) {
-	o := c.head(kind)
+func (c *Coordinator) sendDecision(i int, kind engine.RequestKind) {
+	o := c.newRequest(kind)
 	o.WillRetry = kind == engine.RequestAbort && c.failure == ""
-	o.RetainOutcome = kind == engine.RequestCommit && c.kept
+	o.RetainOutcome = kind == engine.RequestCommit && c.retainOutcome
 	c.dispatch(i, o)
 }
 
@@ -274,23 +274,23 @@ func (c *Coordinator) dispatch(i int, o *engine.SagaRequest) {
 		l.waiting = true
 		c.waiting++
 	}
-	l.kind, l.quiet, l.stuck = o.Kind, false, false
-	before := l.reached
-	l.reached = true // also if this panics
+	l.kind, l.idleSinceTick, l.waitsForLocks = o.Kind, false, false
+	before := l.mayHaveArrived
+	l.mayHaveArrived = true // also if this panics
 	if a := c.port.SendRequest(l.to, l.incarnation, o); a != nil {
-		l.reached = before || a.Kind < engine.ResponseLost
-		c.take(i, a)
+		l.mayHaveArrived = before || a.Kind < engine.ResponseLost
+		c.recordResponse(i, a)
 	} else if o.Kind == engine.RequestRun {
-		l.sent = true
+		l.stepsSent = true
 	}
 }
 
 // repeat sends the last order of a participant again.
-func (c *Coordinator) repeat(i int) {
+func (c *Coordinator) resend(i int) {
 	l := &c.links[i]
 	if l.kind == engine.RequestRun {
-		c.dispatch(i, c.part(i, l.voted))
+		c.dispatch(i, c.buildRunRequest(i, l.prepareSent))
 		return
 	}
-	c.sendEnd(i, l.kind)
+	c.sendDecision(i, l.kind)
 }

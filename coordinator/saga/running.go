@@ -16,15 +16,15 @@ import (
 // Running has the scripts of a node that run by messages, each on a goroutine of its own. It
 // does not have those that run on event loops, which end or leave these within inlineSteps and
 // inlineTicks. Tick gives it the time. It may be used from any goroutine.
-type Running struct {
+type ScriptTracker struct {
 	busy  atomic.Uint32 // a ScriptKind
 	ticks atomic.Uint64
 
-	mu   sync.Mutex
-	list []*runningScript // in the order in which they began
-	now  int64            // Unix milliseconds of the last tick
-	over bool             // the node stops
-	told bool             // other nodes know that one is slow
+	mu        sync.Mutex
+	list      []*runningScript // in the order in which they began
+	now       int64            // Unix milliseconds of the last tick
+	stopped   bool             // the node stops
+	announced bool             // other nodes know that one is slow
 	// others has the other nodes that run slow ones.
 	others map[directory.MemberNumber]busyNode
 }
@@ -46,7 +46,7 @@ const (
 )
 
 // Killer returns the command that ends scripts of this kind.
-func (k ScriptKind) Killer() string {
+func (k ScriptKind) KillCommand() string {
 	if k == FunctionScript {
 		return "FUNCTION KILL"
 	}
@@ -54,8 +54,8 @@ func (k ScriptKind) Killer() string {
 }
 
 // Busy returns the error for commands while a script of this kind is slow.
-func (k ScriptKind) Busy() reply.Error {
-	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.Killer() + " or SHUTDOWN NOSAVE.")
+func (k ScriptKind) BusyError() reply.Error {
+	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.KillCommand() + " or SHUTDOWN NOSAVE.")
 }
 
 // FunctionCall is an FCALL that runs.
@@ -116,14 +116,14 @@ type SlowScript struct {
 const errScriptKilled reply.Error = "ERR Script killed by user with SCRIPT KILL..."
 
 // Busy tells whether a script runs for longer than the threshold, on any node.
-func (r *Running) Busy() bool { return r.BusyWith() != NoScript }
+func (r *ScriptTracker) Busy() bool { return r.BusyWith() != NoScript }
 
 // BusyWith returns the kind of such a script.
-func (r *Running) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
+func (r *ScriptTracker) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
 
 // Tick sets the time, in Unix milliseconds, and marks scripts as slow that have executed for threshold
 // milliseconds or more; 0: none. Time spent waiting does not count. It returns those that it has newly marked.
-func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
+func (r *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ticks.Add(1)
@@ -137,13 +137,13 @@ func (r *Running) Tick(now, threshold int64) (slow []SlowScript) {
 			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
-	maps.DeleteFunc(r.others, func(_ directory.MemberNumber, n busyNode) bool { return now-n.at > forgetBusy })
-	r.setBusy()
+	maps.DeleteFunc(r.others, func(_ directory.MemberNumber, n busyNode) bool { return now-n.at > peerBusyTimeout })
+	r.updateBusy()
 	return slow
 }
 
-func (r *Running) setBusy() {
-	kind := r.slow()
+func (r *ScriptTracker) updateBusy() {
+	kind := r.slowKind()
 	for _, n := range r.others { // the order is not seen
 		kind = max(kind, n.kind)
 	}
@@ -151,7 +151,7 @@ func (r *Running) setBusy() {
 }
 
 // slow returns the kind of a slow script of this node.
-func (r *Running) slow() (kind ScriptKind) {
+func (r *ScriptTracker) slowKind() (kind ScriptKind) {
 	for _, s := range r.list {
 		if s.slow {
 			kind = max(kind, s.kind())
@@ -161,16 +161,16 @@ func (r *Running) slow() (kind ScriptKind) {
 }
 
 // of returns the scripts of a kind.
-func (r *Running) of(kind ScriptKind) []*runningScript {
+func (r *ScriptTracker) ofKind(kind ScriptKind) []*runningScript {
 	return slices.DeleteFunc(slices.Clone(r.list), func(s *runningScript) bool { return s.kind() != kind })
 }
 
 // Function returns a copy of the call of a function that began first, and for how many milliseconds it has run; nil if
 // none runs.
-func (r *Running) Function() (call *FunctionCall, millis int64) {
+func (r *ScriptTracker) Function() (call *FunctionCall, millis int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	list := r.of(FunctionScript)
+	list := r.ofKind(FunctionScript)
 	if len(list) == 0 {
 		return nil, 0
 	}
@@ -179,10 +179,10 @@ func (r *Running) Function() (call *FunctionCall, millis int64) {
 }
 
 // forgetBusy is after how many milliseconds a node that says nothing more does not count as busy.
-const forgetBusy = 2000
+const peerBusyTimeout = 2000
 
 // Elsewhere notes that another node runs slow scripts, or does not any more.
-func (r *Running) Elsewhere(node directory.MemberNumber, busy ScriptKind) {
+func (r *ScriptTracker) SetPeerBusy(node directory.MemberNumber, busy ScriptKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.others == nil {
@@ -191,25 +191,25 @@ func (r *Running) Elsewhere(node directory.MemberNumber, busy ScriptKind) {
 	if r.others[node] = (busyNode{busy, r.now}); busy == NoScript {
 		delete(r.others, node)
 	}
-	r.setBusy()
+	r.updateBusy()
 }
 
 // News tells, after a Tick, whether this node runs slow scripts, and whether the others are to be told so.
-func (r *Running) News() (busy ScriptKind, tell bool) {
+func (r *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	busy = r.slow()
-	tell = busy != NoScript || r.told
-	r.told = busy != NoScript
-	return busy, tell
+	busy = r.slowKind()
+	announce = busy != NoScript || r.announced
+	r.announced = busy != NoScript
+	return busy, announce
 }
 
 // Kill ends all slow scripts of a kind or, if there is none, the one that has run for the longest time.
 // Scripts that have written go on. It returns how many run, and how many it has ended.
-func (r *Running) Kill(kind ScriptKind) (running, killed int) {
+func (r *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	list := r.of(kind)
+	list := r.ofKind(kind)
 	if len(list) == 0 {
 		return 0, 0
 	}
@@ -226,45 +226,45 @@ func (r *Running) Kill(kind ScriptKind) (running, killed int) {
 
 // End ends all scripts as the node stops, also those that have written and those that begin
 // later.
-func (r *Running) End() {
+func (r *ScriptTracker) KillAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.over = true
+	r.stopped = true
 	for _, s := range r.list {
 		s.kill.Store(true)
 	}
 }
 
 // begin registers a script that starts at the time since, or at the last tick if that was later.
-func (r *Running) begin(client uint64, since int64, call *FunctionCall) *runningScript {
+func (r *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *runningScript {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &runningScript{client: client, since: max(since, r.now), call: call}
 	s.measured = s.since
-	s.kill.Store(r.over)
+	s.kill.Store(r.stopped)
 	r.list = append(r.list, s)
 	return s
 }
 
 // setWaiting records that a script starts or stops waiting at the time now, or at the last tick if that was later.
-func (r *Running) setWaiting(s *runningScript, waiting bool, now int64) {
+func (r *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.measure(max(now, r.now))
 	s.waiting = waiting
 }
 
-func (r *Running) end(s *runningScript) {
+func (r *ScriptTracker) end(s *runningScript) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.list = slices.DeleteFunc(r.list, func(other *runningScript) bool { return other == s })
 	if s.slow {
-		r.setBusy()
+		r.updateBusy()
 	}
 }
 
 // mayWrite protects a script from Kill, as it is about to write; false: it was killed already.
-func (r *Running) mayWrite(s *runningScript) bool {
+func (r *ScriptTracker) mayWrite(s *runningScript) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !s.wrote && s.kill.Load() {

@@ -3,7 +3,7 @@ package saga
 import "testing"
 
 // kills checks what SCRIPT KILL finds and ends.
-func (r *Running) kills(t *testing.T, running, killed int) {
+func (r *ScriptTracker) kills(t *testing.T, running, killed int) {
 	t.Helper()
 	if n, k := r.Kill(EvalScript); n != running || k != killed {
 		t.Errorf("%d run and %d were killed, want %d and %d", n, k, running, killed)
@@ -11,7 +11,7 @@ func (r *Running) kills(t *testing.T, running, killed int) {
 }
 
 func TestKillChoosesSlowScripts(t *testing.T) {
-	var r Running
+	var r ScriptTracker
 	r.kills(t, 0, 0)
 	r.Tick(1000, 50)
 	a, b, c := r.begin(1, 1000, nil), r.begin(2, 1010, nil), r.begin(3, 1060, nil)
@@ -50,7 +50,7 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 
 // Without slow scripts the oldest is killed, and only that one.
 func TestKillWithoutThreshold(t *testing.T) {
-	var r Running
+	var r ScriptTracker
 	young, old := r.begin(1, 2000, nil), r.begin(2, 1000, nil)
 	if slow := r.Tick(1<<40, 0); len(slow) != 0 || r.Busy() {
 		t.Fatalf("slow without a threshold: %v", slow)
@@ -64,7 +64,7 @@ func TestKillWithoutThreshold(t *testing.T) {
 // A script that begins long after its call, as the last of a transaction does,
 // is not slow at once; and a clock that is set back makes none slow later.
 func TestTimeOfScripts(t *testing.T) {
-	var r Running
+	var r ScriptTracker
 	r.Tick(5000, 100)
 	r.begin(1, 1000, nil)
 	if slow := r.Tick(5099, 100); len(slow) != 0 {
@@ -80,10 +80,10 @@ func TestTimeOfScripts(t *testing.T) {
 }
 
 func TestEndOfTheNode(t *testing.T) {
-	var r Running
+	var r ScriptTracker
 	s := r.begin(1, 1, nil)
 	r.mayWrite(s)
-	r.End()
+	r.KillAll()
 	if !s.kill.Load() || !r.begin(2, 2, nil).kill.Load() {
 		t.Error("a script outlives the node")
 	}
@@ -91,7 +91,7 @@ func TestEndOfTheNode(t *testing.T) {
 
 // A process that was stopped or starved of CPU does not find its short scripts slow when it runs again.
 func TestStalledProcessIsNotBusy(t *testing.T) {
-	var r Running
+	var r ScriptTracker
 	r.begin(1, 1000, nil)
 	if r.Tick(61_000, 5000); r.Busy() {
 		t.Error("one late tick makes the node busy")

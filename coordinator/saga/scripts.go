@@ -19,19 +19,19 @@ var scriptsSpec = command.Spec{
 
 // ScriptKeys returns how many keys a call declares if it may be in a group of scripts, else 0.
 func (r *registry) ScriptKeys(call *Call) int {
-	if !r.commands[call.Cmd.ID].Workspace || call.identified() {
+	if !r.commands[call.Cmd.ID].Workspace || call.hasClientState() {
 		return 0
 	}
 	return len(declaredKeys(call))
 }
 
 // RunScripts makes the call that Begin has returned one that carries out scripts, see ScriptKeys.
-func (g *Batch) RunScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
+func (g *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
 
 // runScripts carries out a group of scripts. If it is stopped, Group.Ends has the scripts before the one that was the cause.
 func runScripts(t *Tx) {
-	group := t.Call
-	g := group.Batch
+	outer := t.Call
+	g := outer.Batch
 	g.Ends = g.Ends[:0]
 	t.exec.(*run).confined = true
 	for i := range g.Calls {
@@ -42,5 +42,5 @@ func runScripts(t *Tx) {
 		}
 		g.Ends = append(g.Ends, len(t.Out.Buf))
 	}
-	t.Call, t.Cmd, t.Args = group, group.Cmd, nil
+	t.Call, t.Cmd, t.Args = outer, outer.Cmd, nil
 }

@@ -27,25 +27,25 @@ type Command struct {
 	Repeat func(t *Tx, n int, replied func())
 	// Glance, if not nil, may answer a call without using any shard. Transactions and scripts
 	// do not use it.
-	Glance func(e *Env, call *Call) (done bool)
+	FastPath func(e *Env, call *Call) (done bool)
 	// Computes tells that the program may use keys that its row's key specs do not find
 	// (scripts; COPY and MOVE, whose other key is in another database).
-	Computes bool
+	Dynamic bool
 	// Declares, if not nil, tells that with these arguments the specs find all keys even so.
-	Declares func(args [][]byte) bool
+	DeclaresKeys func(args [][]byte) bool
 	// Begins, if not nil, tells that a command over all shards uses those that it needs one after the other, not all at one
 	// moment, and the slot that it begins with, if its arguments are right. In a transaction or script it uses all at once.
-	Begins func(args [][]byte) (in uint16, ok bool)
+	StartSlot func(args [][]byte) (in uint16, ok bool)
 	// Hurries tells that a program with Computes stops before it keeps an event loop for long.
-	Hurries bool
+	LoopSafe bool
 	// Workspace tells that the program may run in a workspace: it is a script.
 	Workspace bool
 	// Anywhere tells whether the program may find keys on any shard. Then it is best begun
 	// with all shards. Nil: no.
-	Anywhere func(args [][]byte) bool
+	AnyShard func(args [][]byte) bool
 	// Shares tells whether the program only reads keys, so that it can share their locks.
 	// Nil: no, or a Plan tells.
-	Shares func(args [][]byte) bool
+	SharesLocks func(args [][]byte) bool
 }
 
 // Step is one engine command of a program.
@@ -63,7 +63,7 @@ type Step struct {
 	Wait *engine.Waiter
 	// Unheard tells that the program only looks whether the reply is an error, and may learn of
 	// that later.
-	Unheard bool
+	ReplyUnused bool
 	// Reply is the step's answer in RESP2, valid until the program ends.
 	Reply []byte
 
@@ -91,22 +91,22 @@ type Call struct {
 	Batch *Batch
 	// Node, if not nil, restricts commands whose rows say OfNode to the shards that this node
 	// has in that directory.
-	Node *directory.Topology
+	NodeScope *directory.Topology
 	// Selected is called with the database at the end of EXEC, if a SELECT in it has changed
 	// that.
-	Selected func(db int)
+	OnSelect func(db int)
 	// Local runs commands that belong to the connection.
 	Local Local
 	// Post runs a function on the connection's own goroutine, soon and once, even if the
 	// connection has ended by then. Only calls by messages need it: for Local, Block and the
 	// functions that programs defer.
 	Post func(func())
-	Rules
+	Policy
 	// Block is called when the program blocks; nil where it must not (in EXEC and scripts).
 	Block func(*Blocked)
 	// Waited tells that the call runs again after it was blocked. Then it passes over keys of
 	// another type than it waits for.
-	Waited bool
+	Resumed bool
 	// Allowance is engine.Probation if the call was in flight at a node that failed.
 	Allowance engine.LimitClass
 }
@@ -114,12 +114,12 @@ type Call struct {
 // concerns tells whether a command over all shards includes this one. Clients of a Redis Cluster
 // send such a command to every node. A write then includes shards on their way to this node
 // too, so that it misses none that moves meanwhile.
-func (c *Call) concerns(cmd *command.Info, shard int) bool {
-	if c.Node == nil || !cmd.NodeScoped {
+func (c *Call) includesShard(cmd *command.Info, shard int) bool {
+	if c.NodeScope == nil || !cmd.NodeScoped {
 		return true
 	}
-	p := &c.Node.Assignments[shard]
-	return p.Primary == c.Node.Self || p.MoveTarget == c.Node.Self && cmd.Flags&command.Write != 0
+	p := &c.NodeScope.Assignments[shard]
+	return p.Primary == c.NodeScope.Self || p.MoveTarget == c.NodeScope.Self && cmd.Flags&command.Write != 0
 }
 
 // Queued is one command between MULTI and EXEC.
@@ -151,12 +151,12 @@ type Preparer interface {
 func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
 	if p, ok := t.Call.Local.(Preparer); ok {
 		if work := p.Preparation(cmd, args); work != nil {
-			t.Way().LeaveLoop()
+			t.Mode().LeaveLoop()
 			t.Prepared = work()
 			defer func() { t.Prepared = nil }()
 		}
 	}
-	t.exec.local(t, cmd, args)
+	t.exec.runLocal(t, cmd, args)
 }
 
 // executor runs a program's steps: inline or by messages.
@@ -165,13 +165,13 @@ type executor interface {
 	// appends their replies to w in order, marking each step's part.
 	do(t *Tx, steps []Step, w *reply.Writer)
 	// local runs a command of the connection.
-	local(t *Tx, cmd *command.Info, args [][]byte)
+	runLocal(t *Tx, cmd *command.Info, args [][]byte)
 	// hurried tells whether others wait for this goroutine, so that a program should stop
 	// rather than take long.
-	hurried() bool
+	mustNotBlock() bool
 	// held returns the shards that the command is about if this goroutine owns them all, else
 	// nil.
-	held(t *Tx) []*shard.Handle
+	lockedShards(t *Tx) []*shard.Handle
 }
 
 // Tx is one run of a program.
@@ -191,9 +191,9 @@ type Tx struct {
 	deferred    []func()
 	beforeReply func(done func()) // see HoldReply
 
-	scripted bool // the program under way is a command of a script
-	unheard  bool // whose reply the script does not want
-	script   *scriptRun
+	scripted    bool // the program under way is a command of a script
+	replyUnused bool // whose reply the script does not want
+	script      *scriptRun
 	// Prepared is the result of the slow part of the local command that is running. See Preparer.
 	Prepared any
 
@@ -214,7 +214,7 @@ type buffers struct {
 func (b *buffers) Mark() int { return len(b.scratch.Buf) }
 
 // Drop lets the next steps use the memory of the replies that have come since the mark.
-func (b *buffers) Drop(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
+func (b *buffers) DropReplies(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
 
 // Index returns n zeros, for a hash table, in memory that the next Index uses again.
 func (b *buffers) Index(n int) []uint64 {
@@ -229,18 +229,18 @@ func (b *buffers) Index(n int) []uint64 {
 // Do runs steps and sets their Reply.
 func (t *Tx) Do(steps []Step) {
 	t.exec.do(t, steps, &t.scratch)
-	t.hand(steps)
+	t.setReplies(steps)
 }
 
 // Finish runs the program's last steps, which cannot fail and whose replies are not needed. By
 // messages the shards carry them out when they prepare, which saves a round trip. So their words must
 // stay valid after the program has returned. If a step fails nevertheless, the whole call is undone.
-func (t *Tx) Finish(steps []Step) {
+func (t *Tx) DoAtPrepare(steps []Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && r.workspace == nil {
 		for i := range steps {
 			steps[i].expect = engine.ExpectSuccess
 		}
-		r.final = steps
+		r.finalSteps = steps
 		return
 	}
 	t.Do(steps)
@@ -252,26 +252,26 @@ func (t *Tx) Finish(steps []Step) {
 }
 
 // Last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.
-func (t *Tx) Last(s Step) {
+func (t *Tx) DoLast(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {
-		r.final, r.replies = []Step{s}, true
+		r.finalSteps, r.finalHasReply = []Step{s}, true
 		return
 	}
 	t.one[0] = s
-	t.Into(t.one[:])
+	t.DoAndReply(t.one[:])
 }
 
 // hand sets the steps' replies, which are in scratch.
-func (t *Tx) hand(steps []Step) {
+func (t *Tx) setReplies(steps []Step) {
 	for i := range steps {
-		if s := &steps[i]; s.to != lent {
+		if s := &steps[i]; s.to != replySet {
 			s.Reply = t.scratch.Buf[s.from:s.to]
 		}
 	}
 }
 
 // lent stands in Step.to if the step has its reply already.
-const lent = -1
+const replySet = -1
 
 // DoIn is Do, but appends the replies to w, where they stay valid.
 func (t *Tx) DoIn(w *reply.Writer, steps []Step) {
@@ -282,11 +282,11 @@ func (t *Tx) DoIn(w *reply.Writer, steps []Step) {
 }
 
 // Into runs steps and appends their replies to the client's, in order.
-func (t *Tx) Into(steps []Step) { t.exec.do(t, steps, t.Out) }
+func (t *Tx) DoAndReply(steps []Step) { t.exec.do(t, steps, t.Out) }
 
 // Ask runs one engine command, whose key is its first argument, and returns its reply in
 // RESP2.
-func (t *Tx) Ask(cmd *command.Info, args ...[]byte) []byte {
+func (t *Tx) DoOne(cmd *command.Info, args ...[]byte) []byte {
 	steps := []Step{{Cmd: cmd, Args: args, Key: 1}}
 	t.Do(steps)
 	return steps[0].Reply
@@ -311,11 +311,11 @@ func (t *Tx) Find(name string) *command.Info { return t.env.Find(name) }
 func (t *Tx) Shards() int { return t.env.Slots.Shards() }
 
 // Concerns tells whether a command over all shards includes this one.
-func (t *Tx) Concerns(shard int) bool { return t.Call.concerns(t.Cmd, shard) }
+func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, shard) }
 
 // Held returns the shards that a command over all of them includes, if the program may read
 // their engines directly; nil: it must run steps. The program must not change them.
-func (t *Tx) Held() []*shard.Handle { return t.exec.held(t) }
+func (t *Tx) LockedShards() []*shard.Handle { return t.exec.lockedShards(t) }
 
 // Env returns what all sagas of the node share.
 func (t *Tx) Env() *Env { return t.env }
@@ -325,7 +325,7 @@ func (t *Tx) Env() *Env { return t.env }
 func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	switch cmd.Route {
 	case command.RouteSingle:
-		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), Unheard: t.unheard}
+		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), ReplyUnused: t.replyUnused}
 		t.exec.do(t, t.one[:], t.Out)
 	case command.RouteLocal:
 		t.runLocal(cmd, args)
@@ -336,14 +336,14 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	case command.RouteRefuse:
 		t.Out.Error(reply.Error("ERR '" + cmd.FullName + "' is not supported"))
 	default:
-		t.nested(cmd, args)
+		t.runNested(cmd, args)
 	}
 }
 
 // nested runs another program inside this one.
-func (t *Tx) nested(cmd *command.Info, args [][]byte) {
+func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	outerArgs, outerCmd, outerNested, outerSteps, scratch := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
-	t.Args, t.Cmd, t.Nested, t.steps, t.unheard = args, cmd, true, nil, false
+	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
 	t.env.programs[cmd.ID](t)
 	t.Args, t.Cmd, t.Nested, t.steps = outerArgs, outerCmd, outerNested, outerSteps
 	t.scratch.Buf = t.scratch.Buf[:scratch]
@@ -359,7 +359,7 @@ func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
 // HoldReply makes the reply wait: once the saga is committed, beforeReply is called, and the reply is sent when it calls
 // done. beforeReply must not block. A call on an event loop cannot wait, so it is undone and runs again as an actor.
 func (t *Tx) HoldReply(beforeReply func(done func())) {
-	if t.exec.hurried() {
+	if t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
 	t.beforeReply = beforeReply

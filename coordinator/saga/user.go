@@ -8,14 +8,14 @@ import (
 )
 
 // Rules are what a call may do beyond the command that its gateway has checked.
-type Rules struct {
+type Policy struct {
 	// Gate tells why a command with these flags must not run now (memory, replicas), "" if it
 	// may. Scripts call it before their first write, on any goroutine. Nil: it always may.
-	Gate func(command.Flag) reply.Error
+	Admit func(command.Flag) reply.Error
 	// User restricts the commands that scripts call and the keys that SORT looks up. Nil: all are allowed.
 	User *acl.User
 	// Ran, if not nil, stands for Env.Ran: the call's client is at another node.
-	Ran func(calls []ScriptCall)
+	OnScriptCalls func(calls []ScriptCall)
 }
 
 // maxDenials is how many denials of one call ACL LOG hears of, at most.
@@ -28,13 +28,13 @@ var deniedInScript = [...]reply.Error{
 }
 
 // denied returns the error of a command that the script's user may not run, else "".
-func (c *scriptCaller) denied(info *command.Info, args [][]byte) reply.Error {
+func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.Error {
 	user, client := c.t.Call.User, c.t.Call.Local
 	if user == nil {
 		return ""
 	}
 	d := user.Check(info, args, &c.t.script.keys)
-	switch log := c.t.env.Denied; {
+	switch log := c.t.env.OnDenied; {
 	case d.Reason == acl.Allowed:
 	case client == nil: // the client's own node runs the script again, and logs this
 		panic(script.Abort{Reason: &unwinding{escalate{}}})

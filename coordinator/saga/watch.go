@@ -30,5 +30,5 @@ func watchKeys(t *Tx) {
 		steps[i] = Step{Cmd: watch, Args: [][]byte{t.Args[0], t.Args[i+1]}, Key: 1}
 	}
 	t.Out.Array(len(steps))
-	t.Into(steps)
+	t.DoAndReply(steps)
 }

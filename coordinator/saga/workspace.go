@@ -25,25 +25,25 @@ import (
 // not want the reply of such a command, it is one of the writes: should it fail in the end, the
 // script also starts anew.
 type workspace struct {
-	engine  *engine.Engine
-	journal keyspace.Journal
-	keys    keyNames // that it has, unless they are
-	apart   keyNames // only at their shards
-	pending
-	inside  bool // a command runs, or has panicked
-	request engine.Request
+	engine    *engine.Engine
+	journal   keyspace.Journal
+	keys      keyNames // that it has, unless they are
+	shardOnly keyNames // only at their shards
+	pendingWrites
+	executing bool // a command runs, or has panicked
+	request   engine.Request
 }
 
 // pending is what a script has done on its workspace and not yet at the shards.
-type pending struct {
-	empty   int          // length of the journal before
-	quiet   uint64       // changes that the engine had counted then
-	steps   []Step       // the script's writes, with copies of their words
-	unheard int          // how many of these have not run yet: those with Unheard
-	size    int          // bytes of their words
-	replies reply.Writer // to those that have run
-	ends    []int        // of each reply
-	mixed   bool         // the replies are of both versions of the protocol
+type pendingWrites struct {
+	baseJournalLen int          // length of the journal before
+	baseChanges    uint64       // changes that the engine had counted then
+	steps          []Step       // the script's writes, with copies of their words
+	postponed      int          // how many of these have not run yet: those with Unheard
+	size           int          // bytes of their words
+	replies        reply.Writer // to those that have run
+	ends           []int        // of each reply
+	mixedProtocols bool         // the replies are of both versions of the protocol
 }
 
 // keyNames is a set of keys.
@@ -55,26 +55,26 @@ type keyNames struct {
 const (
 	// maxWorkspaceKeys is how many declared keys a workspace has at most, maxWorkspaceCopies how
 	// many keys, and MaxWorkspaceValue about how many bytes each.
-	maxWorkspaceKeys   = 16
-	maxWorkspaceCopies = 1024
-	MaxWorkspaceValue  = 16 << 10
+	maxDeclaredKeys   = 16
+	maxWorkspaceKeys  = 1024
+	MaxWorkspaceValue = 16 << 10
 	// workspaceMargin is the shortest time to live of a key in a workspace, in milliseconds. It is
 	// longer than a saga takes whose coordinator dies.
-	workspaceMargin = 10_000
+	workspaceMinTTL = 10_000
 	// maxWorkspaceSteps is how many writes may be pending, and MaxWorkspaceBytes how many bytes
 	// of their words: they all travel with one order.
 	maxWorkspaceSteps = 1024
 	MaxWorkspaceBytes = 64 << 10
 	// keptWorkspaces is how many idle workspaces a node keeps, and keptWorkspaceBytes how much
 	// memory each may have.
-	keptWorkspaces     = 8
-	keptWorkspaceBytes = 4 << 20
+	maxIdleWorkspaces     = 8
+	maxIdleWorkspaceBytes = 4 << 20
 )
 
 // openWorkspace returns an empty workspace. now is in Unix milliseconds.
 func (e *Env) openWorkspace(now int64) *workspace {
-	d := e.spareWorkspace()
-	if d != nil && d.engine.KS.Now() > now+workspaceMargin/2 { // the clock was set back: keys might expire in it too early
+	d := e.idleWorkspace()
+	if d != nil && d.engine.KS.Now() > now+workspaceMinTTL/2 { // the clock was set back: keys might expire in it too early
 		d.engine.KS.Close()
 		d = nil
 	}
@@ -86,7 +86,7 @@ func (e *Env) openWorkspace(now int64) *workspace {
 	return d
 }
 
-func (e *Env) spareWorkspace() *workspace {
+func (e *Env) idleWorkspace() *workspace {
 	select {
 	case d := <-e.workspaces:
 		return d
@@ -97,9 +97,9 @@ func (e *Env) spareWorkspace() *workspace {
 
 // closeWorkspace keeps an emptied workspace for the next script, unless a command has panicked in it.
 func (e *Env) closeWorkspace(d *workspace) {
-	if !d.inside {
+	if !d.executing {
 		d.engine.KS.Rollback(&d.journal)
-		if d.engine.KS.Arena.Resident() <= keptWorkspaceBytes {
+		if d.engine.KS.Arena.Resident() <= maxIdleWorkspaceBytes {
 			*d = workspace{engine: d.engine, journal: d.journal}
 			select {
 			case e.workspaces <- d:
@@ -112,13 +112,13 @@ func (e *Env) closeWorkspace(d *workspace) {
 }
 
 // inWorkspace tells whether a command has the same result in a workspace as later at its shard.
-func inWorkspace(info *command.Info) bool {
+func isWorkspaceSafe(info *command.Info) bool {
 	return info.KeyPos > 0 && info.Flags&(command.Blocking|command.Nondeterministic) == 0
 }
 
 // add adds a name, whose memory it keeps.
 func (n *keyNames) add(name []byte) {
-	if n.list = append(n.list, name); n.index != nil || len(n.list) > maxWorkspaceKeys {
+	if n.list = append(n.list, name); n.index != nil || len(n.list) > maxDeclaredKeys {
 		if n.index == nil {
 			n.index = map[string]struct{}{}
 		}
@@ -137,12 +137,12 @@ func (n *keyNames) has(name []byte) bool {
 }
 
 // knows tells whether the workspace has a key, so that commands can run on it.
-func (d *workspace) knows(name []byte) bool { return d.keys.has(name) && !d.apart.has(name) }
+func (d *workspace) holds(name []byte) bool { return d.keys.has(name) && !d.shardOnly.has(name) }
 
 // put copies a key into the workspace. Its time to live counts from t.Now.
 func (d *workspace) put(t *Tx, name, image []byte) {
-	if life := generic.ImageExpiry(image); life != 0 {
-		generic.SetImageExpiry(image, t.Now+life)
+	if ttl := generic.ImageExpiry(image); ttl != 0 {
+		generic.SetImageExpiry(image, t.Now+ttl)
 	}
 	put := Step{Cmd: t.Find("~put"), Args: [][]byte{nil, name, image, nil}, Key: 1}
 	d.step(t, &put, &reply.Writer{Proto: reply.RESP2})
@@ -150,35 +150,35 @@ func (d *workspace) put(t *Tx, name, image []byte) {
 }
 
 func (d *workspace) step(t *Tx, s *Step, w *reply.Writer) {
-	d.inside = true
+	d.executing = true
 	d.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Now,
 	}
 	s.from = len(w.Buf)
 	d.engine.Step(&d.request, &d.journal)
 	s.to = len(w.Buf)
-	d.inside = false
+	d.executing = false
 }
 
 // beside tells whether a step is on one key of the script's database, so that it concerns a
 // workspace only if that has the key.
-func (s *Step) beside(t *Tx) bool {
+func (s *Step) isSingleKey(t *Tx) bool {
 	return s.Key > 0 && s.Each == nil && s.Wait == nil && t.DB == t.Call.DB
 }
 
 // suits tells whether a step can run in a workspace that has its key.
-func (s *Step) suits(t *Tx) bool {
-	return s.beside(t) && t.env.inWorkspace[s.Cmd.ID] && !t.remembers(s) &&
+func (s *Step) fitsWorkspace(t *Tx) bool {
+	return s.isSingleKey(t) && t.env.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
 		!command.HasAbsoluteTime(s.Cmd.Args, s.Args) // else the key may expire between the workspace's time and the shard's
 }
 
 // can tells whether the steps can run in the workspace.
-func (d *workspace) can(t *Tx, steps []Step) bool {
-	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.suits(t) || !d.knows(s.Args[s.Key]) })
+func (d *workspace) canRun(t *Tx, steps []Step) bool {
+	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !d.holds(s.Args[s.Key]) })
 }
 
 // room tells whether the steps may become pending.
-func (p *pending) room(steps []Step) bool {
+func (p *pendingWrites) hasRoomFor(steps []Step) bool {
 	size := p.size
 	for i := range steps {
 		for _, w := range steps[i].Args {
@@ -194,11 +194,11 @@ func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 		s := &steps[i]
 		errs := w.Errs
 		if d.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
-			panic(misled{}) // only the key's node knows whether it has the memory, see engine.Ctx.MayPad
+			panic(diverged{}) // only the key's node knows whether it has the memory, see engine.Ctx.MayPad
 		}
 		if s.Cmd.Flags&command.ReadOnly == 0 {
-			d.note(s)
-			d.mixed = d.mixed || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto
+			d.add(s)
+			d.mixedProtocols = d.mixedProtocols || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto
 			d.replies.Proto = w.Proto
 			d.replies.Raw(w.Buf[s.from:s.to])
 			d.replies.Errs += w.Errs - errs
@@ -208,7 +208,7 @@ func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 }
 
 // note makes a step pending.
-func (p *pending) note(s *Step) {
+func (p *pendingWrites) add(s *Step) {
 	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: words.Clone(s.Args), Key: s.Key})
 	for _, w := range s.Args {
 		p.size += len(w)
@@ -216,25 +216,25 @@ func (p *pending) note(s *Step) {
 }
 
 // giveUp leaves keys to their shards that steps write there.
-func (d *workspace) giveUp(steps []Step) {
+func (d *workspace) markShardOnly(steps []Step) {
 	for i := range steps {
-		if name := steps[i].Args[steps[i].Key]; !d.apart.has(name) {
-			d.apart.add(bytes.Clone(name))
+		if name := steps[i].Args[steps[i].Key]; !d.shardOnly.has(name) {
+			d.shardOnly.add(bytes.Clone(name))
 		}
 	}
 }
 
 // on tells whether a write to the step's key is pending.
-func (p *pending) on(s *Step) bool {
+func (p *pendingWrites) writesKey(s *Step) bool {
 	return slices.ContainsFunc(p.steps, func(w Step) bool { return bytes.Equal(w.Args[w.Key], s.Args[s.Key]) })
 }
 
 // foretold tells whether the shards' replies to the pending writes are as the script had them.
-func (p *pending) foretold(done []Step, out []byte) bool {
+func (p *pendingWrites) matchesReplies(done []Step, out []byte) bool {
 	from := 0
 	for i, to := range p.ends {
 		got := out[done[i].from:done[i].to]
-		if done[i].Unheard && got[0] == '-' || !done[i].Unheard && !bytes.Equal(got, p.replies.Buf[from:to]) {
+		if done[i].ReplyUnused && got[0] == '-' || !done[i].ReplyUnused && !bytes.Equal(got, p.replies.Buf[from:to]) {
 			return false
 		}
 		from = to
@@ -243,14 +243,14 @@ func (p *pending) foretold(done []Step, out []byte) bool {
 }
 
 // changes returns the pending writes, nil if they change nothing.
-func (d *workspace) changes() []Step {
-	if d.unheard == 0 && d.journal.Len() == d.empty && d.engine.Changes == d.quiet {
+func (d *workspace) effectiveWrites() []Step {
+	if d.postponed == 0 && d.journal.Len() == d.baseJournalLen && d.engine.Changes == d.baseChanges {
 		return nil
 	}
 	return d.steps
 }
 
 // settled is when nothing is pending any more.
-func (d *workspace) settled() {
-	d.pending = pending{empty: d.journal.Len(), quiet: d.engine.Changes}
+func (d *workspace) resetPending() {
+	d.pendingWrites = pendingWrites{baseJournalLen: d.journal.Len(), baseChanges: d.engine.Changes}
 }

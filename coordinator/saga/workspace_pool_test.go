@@ -9,7 +9,7 @@ import (
 )
 
 func workspaceEnv() *Env {
-	env := &Env{workspaces: make(chan *workspace, keptWorkspaces)}
+	env := &Env{workspaces: make(chan *workspace, maxIdleWorkspaces)}
 	env.Config.Store(engine.DefaultConfig())
 	env.NewWorkspace = func() *engine.Engine { return engine.New(engine.Options{Slots: slot.Count}) }
 	return env
@@ -19,14 +19,14 @@ func workspaceEnv() *Env {
 func TestKeptWorkspaces(t *testing.T) {
 	env := workspaceEnv()
 	var open []*workspace
-	for range keptWorkspaces + 3 {
+	for range maxIdleWorkspaces + 3 {
 		open = append(open, env.openWorkspace(enginetest.StartTime))
 	}
-	open[0].inside = true
+	open[0].executing = true
 	for _, d := range open {
 		env.closeWorkspace(d)
 	}
-	if kept := len(env.workspaces); kept != keptWorkspaces {
+	if kept := len(env.workspaces); kept != maxIdleWorkspaces {
 		t.Errorf("%d workspaces are kept", kept)
 	}
 	for len(env.workspaces) > 0 {
@@ -40,7 +40,7 @@ func TestKeptWorkspaces(t *testing.T) {
 func TestWorkspacesFollowTheClock(t *testing.T) {
 	env := workspaceEnv()
 	d := env.openWorkspace(enginetest.StartTime)
-	d.engine.KS.Advance(enginetest.StartTime + workspaceMargin)
+	d.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)
 	env.closeWorkspace(d)
 	if again := env.openWorkspace(enginetest.StartTime); again == d {
 		t.Error("it is used")

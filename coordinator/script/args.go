@@ -35,23 +35,23 @@ func (m *vm) checkInt(L *lua.LState, n int) int { return int(int32(m.checkPositi
 // checkPosition reads a position in a string, for which Lua keeps 64 bits.
 func (m *vm) checkPosition(L *lua.LState, n int) int { return int(truncate(m.checkNumber(L, n))) }
 
-func (m *vm) optPosition(L *lua.LState, n, otherwise int) int {
+func (m *vm) optPosition(L *lua.LState, n, fallback int) int {
 	if L.Get(n) == lua.LNil {
-		return otherwise
+		return fallback
 	}
 	return m.checkPosition(L, n)
 }
 
-func (m *vm) optInt(L *lua.LState, n, otherwise int) int {
+func (m *vm) optInt(L *lua.LState, n, fallback int) int {
 	if L.Get(n) == lua.LNil {
-		return otherwise
+		return fallback
 	}
 	return m.checkInt(L, n)
 }
 
-func (m *vm) optString(L *lua.LState, n int, otherwise string) string {
+func (m *vm) optString(L *lua.LState, n int, fallback string) string {
 	if L.Get(n) == lua.LNil {
-		return otherwise
+		return fallback
 	}
 	return m.checkString(L, n)
 }

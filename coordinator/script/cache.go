@@ -118,7 +118,7 @@ func (c *Cache) CompilesSlowly(body []byte) bool {
 // Share adds a script that another node has accepted, without compiling it. A loaded script is never evicted.
 // generation is the result of Generation before the script was requested: if the cache has been flushed since then,
 // the script is not added. Share reports whether the cache has the script.
-func (c *Cache) Share(body []byte, generation uint64, loaded bool) bool {
+func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 	s := c.findBody(body)
 	if s == nil {
 		var err error
@@ -238,7 +238,7 @@ func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
 			return errCacheFull
 		}
 		if present != nil {
-			c.unlist(slices.Index(c.evictable, s))
+			c.removeEvictable(slices.Index(c.evictable, s))
 		}
 		s.loaded, c.loadedBytes = true, c.loadedBytes+s.size()
 	case present == nil:
@@ -257,12 +257,12 @@ func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
 		c.clock += 2
 		c.last.Store(nil)
 	}
-	c.keepCode(s, code)
+	c.attachCode(s, code)
 	return nil
 }
 
 // unlist removes an entry from the evictable ones.
-func (c *Cache) unlist(i int) {
+func (c *Cache) removeEvictable(i int) {
 	c.evalBytes -= c.evictable[i].size()
 	c.evictable = slices.Delete(c.evictable, i, i+1)
 }
@@ -276,7 +276,7 @@ func (c *Cache) evict() {
 		}
 	}
 	s := c.evictable[oldest]
-	c.unlist(oldest)
+	c.removeEvictable(oldest)
 	c.dropCode(s)
 	delete(c.bySHA, s.sha)
 	delete(c.byBody, s.body)
@@ -284,7 +284,7 @@ func (c *Cache) evict() {
 }
 
 // keepCode attaches code to an entry that is in the cache. The caller holds mu.
-func (c *Cache) keepCode(s *entry, code *compiled) {
+func (c *Cache) attachCode(s *entry, code *compiled) {
 	if code == nil || s.code.Load() != nil {
 		return
 	}

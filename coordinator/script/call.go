@@ -42,8 +42,8 @@ func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 		}
 	}
 	// The command copies each argument, even if all of them are the same string.
-	if m.work(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
-		m.end(errMemory)
+	if m.chargeWork(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
+		m.terminate(errMemory)
 		m.stop(L)
 	}
 	return m.args, ""
@@ -65,27 +65,27 @@ func (m *vm) redisPcall(L *lua.LState) int {
 }
 
 // redisDo is redis.call where the result is not wanted.
-func (m *vm) redisDo(L *lua.LState) int {
+func (m *vm) redisCallDiscard(L *lua.LState) int {
 	if message := m.send(L, false); message != "" {
 		m.raise(L, m.errorTable(message))
 	}
-	if b := m.answer.Buf; len(b) == 0 || b[0] == '-' {
+	if b := m.callReply.Buf; len(b) == 0 || b[0] == '-' {
 		m.raise(L, m.receive(L))
 	}
 	return 0
 }
 
 // redisReply is redis.call where the result becomes the script's.
-func (m *vm) redisReply(L *lua.LState) int {
+func (m *vm) redisCallReturn(L *lua.LState) int {
 	if message := m.send(L, true); message != "" {
 		m.raise(L, m.errorTable(message))
 	}
-	if survives(m.answer.Buf) {
-		L.Push(m.asIs)
+	if roundTrips(m.callReply.Buf) {
+		L.Push(m.rawReply)
 		return 1
 	}
 	v := m.receive(L)
-	if m.answer.Buf[0] == '-' {
+	if m.callReply.Buf[0] == '-' {
 		m.raise(L, v)
 	}
 	L.Push(v)
@@ -93,10 +93,10 @@ func (m *vm) redisReply(L *lua.LState) int {
 }
 
 // exactInt bounds the integers that a Lua number has exactly.
-const exactInt = 1 << 53
+const maxExactInt = 1 << 53
 
 // survives tells that a reply is the same after a conversion to a value and back.
-func survives(b []byte) bool {
+func roundTrips(b []byte) bool {
 	p := parser{buf: b}
 	line, ok := p.line()
 	if !ok || len(line) == 0 {
@@ -107,7 +107,7 @@ func survives(b []byte) bool {
 		return len(p.buf) == 0
 	case ':':
 		n, ok := parseInt(line[1:])
-		return ok && -exactInt <= n && n <= exactInt && len(p.buf) == 0
+		return ok && -maxExactInt <= n && n <= maxExactInt && len(p.buf) == 0
 	case '$':
 		n, ok := parseInt(line[1:])
 		return ok && n >= 0 && int64(len(p.buf)) == n+2
@@ -121,32 +121,32 @@ func (m *vm) command(L *lua.LState) (v lua.LValue, failed bool) {
 		return m.errorTable(message), true
 	}
 	v = m.receive(L)
-	return v, m.answer.Buf[0] == '-'
+	return v, m.callReply.Buf[0] == '-'
 }
 
 // send runs the command that the running function's arguments are. The message
 // is empty if they are one.
-func (m *vm) send(L *lua.LState, wanted bool) (message string) {
+func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
 	args, message := m.arguments(L)
 	if message != "" {
 		return message
 	}
-	m.answer.Buf, m.answer.Proto = m.answer.Buf[:0], m.resp
-	m.call(args, wanted)
+	m.callReply.Buf, m.callReply.Proto = m.callReply.Buf[:0], m.resp
+	m.call(args, replyUsed)
 	m.steps++
-	if m.ended != nil {
+	if m.stopReason != nil {
 		m.stop(L)
 	}
-	m.charge(L, len(m.answer.Buf))
+	m.charge(L, len(m.callReply.Buf))
 	return ""
 }
 
 // receive turns the reply of the command that was sent into a value.
 func (m *vm) receive(L *lua.LState) lua.LValue {
-	p := parser{m: m, buf: m.answer.Buf}
+	p := parser{m: m, buf: m.callReply.Buf}
 	v, ok := p.value(0)
 	if !ok || len(p.buf) != 0 {
-		m.end(errPanic)
+		m.terminate(errPanic)
 		m.engine.recovered.Add(1)
 		m.stop(L)
 	}
@@ -155,17 +155,17 @@ func (m *vm) receive(L *lua.LState) lua.LValue {
 
 // call passes one command to the Caller and turns its Abort into the end of
 // the run, because the interpreter would swallow the panic.
-func (m *vm) call(args [][]byte, wanted bool) {
+func (m *vm) call(args [][]byte, replyUsed bool) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
 		case Abort:
-			m.end(r)
+			m.terminate(r)
 		default:
-			m.broken()
+			m.recordPanic()
 		}
 	}()
-	m.req.Caller.Call(args, &m.answer, wanted)
+	m.req.Caller.Call(args, &m.callReply, replyUsed)
 }
 
 // redisError is the text of a Redis error as Redis 7 rebuilds it: a message of

@@ -105,7 +105,7 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	if err != nil {
 		return nil, syntaxError(name + ":" + err.Error())
 	}
-	return &compiled{proto: proto, names: w.found, size: codegen.Size(proto) + w.found.size()}, nil
+	return &compiled{proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size()}, nil
 }
 
 // parseError is for the little of Lua 5.1 that gopher-lua does not take, such as "goto" as a name.

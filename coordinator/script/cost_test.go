@@ -24,7 +24,7 @@ func runOnLoop(e *Engine, req Request) (left bool) {
 func TestLongTextIsNotCompiledOnAnEventLoop(t *testing.T) {
 	e, body := New(Options{}), []byte("return {"+strings.Repeat("1,", maxInlineCompile)+"}")
 	library := NewLibrary("l", libraryOf("", string(body)), []Function{{Name: "f"}})
-	e.Share(body, e.Generation(), true)
+	e.AddFromPeer(body, e.Generation(), true)
 	for name, req := range map[string]Request{
 		"EVAL":       {Body: append([]byte(" "), body...)},
 		"EVALSHA":    {SHA: []byte(shaOf(body))},
@@ -150,7 +150,7 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 	e := New(Options{})
 	body := func(i int) []byte { return fmt.Appendf(nil, "return %d --%s", i, make([]byte, 4<<20)) }
 	for i := range 12 {
-		e.Share(body(i), e.Generation(), true)
+		e.AddFromPeer(body(i), e.Generation(), true)
 	}
 	if stats := e.Stats(); stats.Bytes > MaxLoadedBytes+MaxEvalBytes || stats.Evicted == 0 {
 		t.Errorf("%+v", stats)

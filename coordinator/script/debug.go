@@ -16,7 +16,7 @@ type Console interface {
 }
 
 // maxUnseen is after how many statements the debugger stops a script by itself: some seconds.
-const maxUnseen = 5_000_000
+const maxStatementsPerStop = 5_000_000
 
 // debugger is one session of debugging. It is the script's Caller too.
 type debugger struct {
@@ -29,7 +29,7 @@ type debugger struct {
 	frames         []frame // by depth in the stack, as of the statement that each is at
 	step           bool    // it stops at the next line, and shows calls of commands until then
 	breakRequested bool    // redis.breakpoint was called
-	unseen         int     // statements since the last stop
+	sinceStop      int     // statements since the last stop
 }
 
 // frame is a running function.
@@ -86,18 +86,18 @@ func (m *vm) activeDebugger() *debugger {
 }
 
 // here returns the frame of the statement that runs next.
-func (d *debugger) here() *frame { return &d.frames[len(d.frames)-1] }
+func (d *debugger) currentFrame() *frame { return &d.frames[len(d.frames)-1] }
 
 // statement is called before each statement, with the arguments that rewriter.stop gives it.
 func (d *debugger) statement(L *lua.LState) {
-	at, _ := where(L, 1)
+	at, _ := positionAt(L, 1)
 	before := d.enter(L, at.line)
-	sameLine := before.line == at.line && before.stop < d.here().stop
+	sameLine := before.line == at.line && before.stop < d.currentFrame().stop
 	reason := ""
-	switch d.unseen++; {
+	switch d.sinceStop++; {
 	case d.breakRequested:
 		reason = "redis.breakpoint() called"
-	case d.unseen > maxUnseen:
+	case d.sinceStop > maxStatementsPerStop:
 		reason = "timeout reached, infinite loop?"
 	case sameLine:
 		return
@@ -108,13 +108,13 @@ func (d *debugger) statement(L *lua.LState) {
 	default:
 		return
 	}
-	d.step, d.breakRequested, d.unseen = false, false, 0
+	d.step, d.breakRequested, d.sinceStop = false, false, 0
 	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", at.line, reason))
 	d.showLine(at.line)
-	if aborted := d.converse(); d.m.ended != nil {
+	if aborted := d.promptLoop(); d.m.stopReason != nil {
 		d.m.stop(L)
 	} else if aborted {
-		d.m.refuse(L, "script aborted for user request")
+		d.m.raiseRedisError(L, "script aborted for user request")
 	}
 }
 
@@ -131,14 +131,14 @@ func (d *debugger) enter(L *lua.LState, line int) (before frame) {
 		d.frames = append(d.frames, frame{})
 	}
 	d.frames = d.frames[:depth]
-	f := d.here()
+	f := d.currentFrame()
 	before, f.line, f.stop, f.locals = *f, line, int(L.CheckNumber(1)), f.locals[:0]
 	for i := 2; i <= L.GetTop(); i++ {
 		f.locals = append(f.locals, L.Get(i))
 	}
-	if about, ok := L.GetStack(1); ok {
-		_, _ = L.GetInfo("n", about, lua.LNil) // it fails only for other letters
-		f.name = about.Name
+	if info, ok := L.GetStack(1); ok {
+		_, _ = L.GetInfo("n", info, lua.LNil) // it fails only for other letters
+		f.name = info.Name
 	}
 	return before
 }
@@ -149,18 +149,18 @@ func hasLevel(L *lua.LState, level int) bool {
 }
 
 // converse carries out the user's commands until the script is to go on, or to be aborted.
-func (d *debugger) converse() (aborted bool) {
+func (d *debugger) promptLoop() (aborted bool) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
 		case Abort:
-			d.m.end(r)
+			d.m.terminate(r)
 		default:
 			panic(r)
 		}
 	}()
 	for {
-		args := d.console.Prompt(d.Take())
+		args := d.console.Prompt(d.Drain())
 		switch strings.ToLower(args[0]) {
 		case "s", "step", "n", "next":
 			d.step = true
@@ -186,7 +186,7 @@ func (m *vm) debugFunctions() (breakpoint, debug lua.LGFunction) {
 	}
 	debug = func(L *lua.LState) int {
 		if d := m.activeDebugger(); d != nil {
-			text := fmt.Appendf(nil, "<debug> line %d: ", d.here().line)
+			text := fmt.Appendf(nil, "<debug> line %d: ", d.currentFrame().line)
 			for i := 1; i <= L.GetTop(); i++ {
 				if i > 1 {
 					text = append(text, ", "...)

@@ -58,9 +58,9 @@ func (d *debugger) command(name string, args []string) {
 	case is("print"):
 		d.print(args)
 	case is("list"):
-		around, context := number(args, 0, 0), number(args, 1, listAround)
+		around, context := intArg(args, 0, 0), intArg(args, 1, listAround)
 		if around <= 0 {
-			around = d.here().line
+			around = d.currentFrame().line
 		}
 		d.list(around, context)
 	case is("whole"):
@@ -71,9 +71,9 @@ func (d *debugger) command(name string, args []string) {
 }
 
 // number returns an argument as a number, 0 if it is none, and otherwise if it is not there.
-func number(args []string, i, otherwise int) int {
+func intArg(args []string, i, fallback int) int {
 	if i >= len(args) {
-		return otherwise
+		return fallback
 	}
 	n, _ := strconv.ParseInt(args[i], 10, 32)
 	return int(n)
@@ -87,7 +87,7 @@ func (d *debugger) list(around, context int) {
 
 func (d *debugger) showLine(line int) {
 	mark, text := []byte("   "), "<out of range source code line>"
-	if line == d.here().line {
+	if line == d.currentFrame().line {
 		copy(mark, "->")
 	}
 	if slices.Contains(d.breaks, line) {
@@ -123,10 +123,10 @@ func (d *debugger) print(args []string) {
 		}
 		return
 	}
-	if len(d.here().locals) == 0 {
+	if len(d.currentFrame().locals) == 0 {
 		d.Add("No local variables in the current context.")
 	}
-	for v := range slices.Chunk(d.here().locals, 2) {
+	for v := range slices.Chunk(d.currentFrame().locals, 2) {
 		d.addTrimmed(showValue(fmt.Appendf(nil, "<value> %s = ", v[0]), d.m, v[1], 0))
 	}
 }
@@ -141,7 +141,7 @@ func (d *debugger) variable(name string) lua.LValue {
 		}
 	}
 	if name == "KEYS" || name == "ARGV" {
-		return d.m.inside.RawGetString(name)
+		return d.m.realGlobals.RawGetString(name)
 	}
 	return nil
 }
@@ -205,12 +205,12 @@ func (d *debugger) eval(code string) {
 	req.MaxSteps = loadSteps
 	m.begin(&req, c)
 	switch err := m.callScript(c); {
-	case isAbort(m.ended):
-		panic(m.ended)
-	case m.ended != nil:
-		d.Add("<error> " + m.ended.Error())
+	case isAbort(m.stopReason):
+		panic(m.stopReason)
+	case m.stopReason != nil:
+		d.Add("<error> " + m.stopReason.Error())
 	case err != nil:
-		v := m.caught(err)
+		v := m.errorValue(err)
 		if t, ok := v.(*lua.LTable); ok {
 			v = t.RawGetString("err")
 		}

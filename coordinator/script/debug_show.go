@@ -13,8 +13,8 @@ import (
 
 const (
 	// usualMaxLen is how many bytes of a value or reply the debugger shows, and leastMaxLen the least that can be asked for.
-	usualMaxLen = 256
-	leastMaxLen = 60
+	defaultMaxLen = 256
+	minMaxLen     = 60
 	// maxLog is about how many bytes it shows from one prompt to the next, and of one value.
 	maxLog = 16 << 20
 	// maxShownDepth is how deep it looks into tables, and maxShownWords how many words of a command it shows.
@@ -44,12 +44,12 @@ func (l *Log) Add(lines ...string) {
 }
 
 // Take returns the lines, none of which has a line end, and forgets them.
-func (l *Log) Take() (lines []string) {
+func (l *Log) Drain() (lines []string) {
 	lines, l.lines, l.bytes = l.lines, nil, 0
 	return lines
 }
 
-func (l *Log) limit() int { return cmp.Or(l.maxLen, usualMaxLen) }
+func (l *Log) limit() int { return cmp.Or(l.maxLen, defaultMaxLen) }
 
 func (l *Log) addTrimmed(line []byte) {
 	if l.maxLen < 0 || len(line) <= l.limit() {
@@ -65,8 +65,8 @@ func (l *Log) addTrimmed(line []byte) {
 func (l *Log) setMaxLen(args []string) {
 	if len(args) == 1 {
 		l.hinted, l.maxLen = true, -1
-		if n := number(args, 0, 0); n != 0 {
-			l.maxLen = max(n, leastMaxLen)
+		if n := intArg(args, 0, 0); n != 0 {
+			l.maxLen = max(n, minMaxLen)
 		}
 	}
 	if l.maxLen < 0 {
@@ -135,7 +135,7 @@ func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
 	case lua.LBool, *lua.LNilType:
 		return append(text, v.String()...)
 	case *lua.LTable:
-		return showTable(text, m, m.reading(v), depth)
+		return showTable(text, m, m.unwrap(v), depth)
 	}
 	return fmt.Appendf(text, `"%s@%p"`, v.Type(), v)
 }

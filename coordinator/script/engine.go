@@ -78,7 +78,7 @@ func (e *Engine) Recovered() uint64 { return e.recovered.Load() }
 // has run. Running scripts are not disturbed.
 func (e *Engine) Flush() {
 	e.Cache.Flush()
-	for m := e.forScripts.take(); m != nil; m = e.forScripts.take() {
+	for m := e.forScripts.get(); m != nil; m = e.forScripts.get() {
 		m.L.Close()
 	}
 }

@@ -62,11 +62,11 @@ func TestShareKeepsNothingFromBeforeAFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	asked := e.Generation()
-	if !e.Share([]byte("return 1"), asked, false) || !e.Exists(sha) {
+	if !e.AddFromPeer([]byte("return 1"), asked, false) || !e.Exists(sha) {
 		t.Error("a script of another cache is not taken")
 	}
 	e.Flush()
-	if e.Share([]byte("return 1"), asked, false) || e.Exists(sha) {
+	if e.AddFromPeer([]byte("return 1"), asked, false) || e.Exists(sha) {
 		t.Error("a script that was asked for before Flush is back")
 	}
 

@@ -17,7 +17,7 @@ type position struct {
 
 // where returns the place of the function at a level of the stack: 0 is the
 // running one.
-func where(L *lua.LState, level int) (position, bool) {
+func positionAt(L *lua.LState, level int) (position, bool) {
 	dbg, ok := L.GetStack(level)
 	if !ok {
 		return position{}, false
@@ -44,8 +44,8 @@ func (p position) prefix() string {
 // the function that called the running one, 0 nothing.
 func (m *vm) fail(L *lua.LState, level int, message string) {
 	if level > 0 {
-		if p, ok := where(L, level); ok {
-			if len(message) > bigString && m.ended == nil {
+		if p, ok := positionAt(L, level); ok {
+			if len(message) > bigString && m.stopReason == nil {
 				m.reserve(L, len(message))
 			}
 			message = p.prefix() + message
@@ -56,17 +56,17 @@ func (m *vm) fail(L *lua.LState, level int, message string) {
 
 // raise raises any value as an error.
 func (m *vm) raise(L *lua.LState, v lua.LValue) {
-	m.own = true
-	m.raised = m.origin(L)
+	m.ownError = true
+	m.errorPos = m.origin(L)
 	L.Error(v, 0)
 }
 
 // origin is the place that Redis reports for an error raised now: that of the
 // running function, or of its caller if it is not a Lua function.
 func (m *vm) origin(L *lua.LState) position {
-	p, ok := where(L, 0)
+	p, ok := positionAt(L, 0)
 	if ok && p.line < 0 {
-		p, _ = where(L, 1)
+		p, _ = positionAt(L, 1)
 	}
 	return p
 }
@@ -112,12 +112,12 @@ func (m *vm) translate(text string) string {
 	}
 	kind := m.culprit
 	m.culprit = ""
-	return prefix + rephrase(message, names, line, kind)
+	return prefix + toLuaMessage(message, names, line, kind)
 }
 
 // rephrase says a message of the interpreter in Lua 5.1's words. kind is the
 // type of the value it is about, where the message does not tell.
-func rephrase(message string, names varNames, line int, kind string) string {
+func toLuaMessage(message string, names varNames, line int, kind string) string {
 	if rest, ok := strings.CutPrefix(message, "attempt to index a non-table object("); ok {
 		of, key, _ := strings.Cut(rest, ") with key '")
 		key = strings.TrimSuffix(key, "'")
@@ -125,15 +125,15 @@ func rephrase(message string, names varNames, line int, kind string) string {
 		if !known {
 			name = names[nameKey{line, 'i', "?"}]
 		}
-		return "attempt to index " + named(name, of)
+		return "attempt to index " + describeValue(name, of)
 	}
 	if rest, ok := strings.CutPrefix(message, "cannot perform "); ok {
 		_, kinds, _ := strings.Cut(rest, " operation between ")
 		left, right, _ := strings.Cut(kinds, " and ")
 		if left == "number" {
-			return "attempt to perform arithmetic on " + named(names[nameKey{line, 'a', "right"}], right)
+			return "attempt to perform arithmetic on " + describeValue(names[nameKey{line, 'a', "right"}], right)
 		}
-		return "attempt to perform arithmetic on " + named(names[nameKey{line, 'a', "left"}], left)
+		return "attempt to perform arithmetic on " + describeValue(names[nameKey{line, 'a', "left"}], left)
 	}
 	if rest, ok := strings.CutPrefix(message, "attempt to compare "); ok {
 		if left, right, _ := strings.Cut(rest, " with "); left == right {
@@ -149,11 +149,11 @@ func rephrase(message string, names varNames, line int, kind string) string {
 	}
 	switch message {
 	case "attempt to call a non-function object":
-		return "attempt to call " + named(names[nameKey{line, 'c', ""}], kind)
+		return "attempt to call " + describeValue(names[nameKey{line, 'c', ""}], kind)
 	case "__len undefined":
-		return "attempt to get length of " + named(names[nameKey{line, 'l', ""}], kind)
+		return "attempt to get length of " + describeValue(names[nameKey{line, 'l', ""}], kind)
 	case "__unm undefined":
-		return "attempt to perform arithmetic on " + named(names[nameKey{line, 'a', "minus"}], kind)
+		return "attempt to perform arithmetic on " + describeValue(names[nameKey{line, 'a', "minus"}], kind)
 	}
 	return message
 }
@@ -161,7 +161,7 @@ func rephrase(message string, names varNames, line int, kind string) string {
 // culpritKind is the type of the local variable that an error at the running
 // function's current line is about, if the line has only one candidate.
 func (m *vm) culpritKind(L *lua.LState) string {
-	p, ok := where(L, 0)
+	p, ok := positionAt(L, 0)
 	if !ok || p.source != "@"+m.chunk {
 		return ""
 	}
@@ -194,7 +194,7 @@ var fixedMessages = map[string]string{
 }
 
 // named spells a value in a message: local 'x' (a nil value).
-func named(name, kind string) string {
+func describeValue(name, kind string) string {
 	if name == "" {
 		return "a " + kind + " value"
 	}

@@ -45,14 +45,14 @@ func ReadShebang(body string) (flags Flags, rest string, err error) {
 	if !found {
 		return 0, "", reply.Error("ERR Invalid script shebang")
 	}
-	words, ok := quoted.Split(line)
+	fields, ok := quoted.Split(line)
 	if !ok {
 		return 0, "", reply.Error("ERR Invalid engine in script shebang")
 	}
-	if words[0] != "#!lua" {
-		return 0, "", reply.Error("ERR Unexpected engine in script shebang: " + oneLine(words[0]))
+	if fields[0] != "#!lua" {
+		return 0, "", reply.Error("ERR Unexpected engine in script shebang: " + oneLine(fields[0]))
 	}
-	for _, word := range words[1:] {
+	for _, word := range fields[1:] {
 		list, ok := strings.CutPrefix(word, "flags=")
 		if !ok {
 			return 0, "", reply.Error("ERR Unknown lua shebang option: " + oneLine(word))

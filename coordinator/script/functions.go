@@ -142,11 +142,11 @@ func (s *Functions) Without(name string) (*Functions, error) {
 
 // Includes tells whether the set has all libraries of another one, with the same code.
 func (s *Functions) Includes(other *Functions) bool {
-	return !slices.ContainsFunc(other.Libraries, func(l *Library) bool { return s.Same(l.Name, l.Code) == nil })
+	return !slices.ContainsFunc(other.Libraries, func(l *Library) bool { return s.Matching(l.Name, l.Code) == nil })
 }
 
 // Same returns the library with this name if it has this code, else nil.
-func (s *Functions) Same(name, code string) *Library {
+func (s *Functions) Matching(name, code string) *Library {
 	if l := s.Library(name); l != nil && l.Code == code {
 		return l
 	}

@@ -17,7 +17,7 @@ func textOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b))
 // reserve checks and counts a string of n bytes that is about to be built.
 func (m *vm) reserve(L *lua.LState, n int) {
 	if n > m.engine.opts.StringLimit || n < 0 {
-		m.end(errMemory)
+		m.terminate(errMemory)
 		m.stop(L)
 	}
 	m.charge(L, n+sizeElement)
@@ -88,10 +88,10 @@ func (m *vm) concatMeta(L *lua.LState) int {
 // failNamed raises an error about a value, named as the script names it.
 func (m *vm) failNamed(L *lua.LState, message string, kind byte, key string, v lua.LValue) {
 	name := ""
-	if p, ok := where(L, 1); ok && p.source == "@"+m.chunk {
+	if p, ok := positionAt(L, 1); ok && p.source == "@"+m.chunk {
 		name = m.names[nameKey{p.line, kind, key}]
 	}
-	m.fail(L, 1, message+named(name, v.Type().String()))
+	m.fail(L, 1, message+describeValue(name, v.Type().String()))
 }
 
 func (m *vm) metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
@@ -110,22 +110,22 @@ func (m *vm) metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
 
 // nest counts a call from a library function back into Lua; the caller
 // decrements m.native when it returns, and whoever catches an error resets it.
-func (m *vm) nest(L *lua.LState) {
-	if m.native >= nativeDepth {
+func (m *vm) enterNative(L *lua.LState) {
+	if m.nativeCalls >= nativeDepth {
 		m.fail(L, 0, "stack overflow")
 	}
-	m.native++
+	m.nativeCalls++
 }
 
 // invoke calls a function from a library function and returns its first result.
 func (m *vm) invoke(L *lua.LState, fn lua.LValue, args ...lua.LValue) lua.LValue {
-	m.nest(L)
+	m.enterNative(L)
 	L.Push(fn)
 	for _, a := range args {
 		L.Push(a)
 	}
 	L.Call(len(args), 1)
-	m.native--
+	m.nativeCalls--
 	v := L.Get(-1)
 	L.Pop(1)
 	return v

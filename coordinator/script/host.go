@@ -25,7 +25,7 @@ type host struct {
 // instance is what a run of a library's code has made.
 type instance struct {
 	callbacks []*lua.LFunction // as Library.Functions
-	keeps     bool             // they may keep values from one call to the next
+	stateful  bool             // they may keep values from one call to the next
 }
 
 // maxAllocated is how much calls may allocate before an interpreter drops its libraries. That bounds what they can keep.
@@ -40,20 +40,20 @@ var (
 // newHost gives a new interpreter the globals of functions.
 func newHost(m *vm) *host {
 	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), instances: map[*Library]instance{}}
-	redis := m.reading(m.inside.RawGetString("redis").(*lua.LTable))
+	redis := m.unwrap(m.realGlobals.RawGetString("redis").(*lua.LTable))
 	for _, name := range scriptsOnly {
 		if field, ok := strings.CutPrefix(name, "redis."); ok {
 			redis.RawSetString(field, lua.LNil)
 		} else {
-			m.inside.RawSetString(name, lua.LNil)
+			m.realGlobals.RawSetString(name, lua.LNil)
 		}
 	}
 	api := m.table(library{"register_function": h.register})
 	for _, name := range loadAPI {
 		api.RawSetString(name, redis.RawGetString(name))
 	}
-	m.failUnknown(api)
-	m.failUnknown(h.loadGlobals)
+	m.rejectUnknownFields(api)
+	m.rejectUnknownFields(h.loadGlobals)
 	h.loadGlobals.RawSetString("redis", m.protect(api))
 	return h
 }
@@ -67,7 +67,7 @@ func (h *host) load(c *compiled) (*registry, error) {
 	m.L.Push(m.function(c.proto))
 	err := m.L.PCall(0, 0, nil)
 	h.loading = nil
-	meta.RawSetString("__index", m.inside)
+	meta.RawSetString("__index", m.realGlobals)
 	return r, err
 }
 
@@ -84,11 +84,11 @@ func (h *host) call(f *Function, c *compiled) error {
 		if err != nil {
 			return err
 		}
-		in = instance{r.callbacks, mayKeep(r.callbacks)}
+		in = instance{r.callbacks, mayHoldState(r.callbacks)}
 		h.instances[f.library] = in
 		m.meter.reset(m.max)
 	}
-	if m.L.Push(in.callbacks[f.index]); !in.keeps { // its arguments need no copies, as a script's
+	if m.L.Push(in.callbacks[f.index]); !in.stateful { // its arguments need no copies, as a script's
 		m.keys.fill(m.L, m.req.Keys)
 		m.argv.fill(m.L, m.req.Args)
 		m.L.Push(&m.keys.table)
@@ -98,7 +98,7 @@ func (h *host) call(f *Function, c *compiled) error {
 	h.push(m.req.Keys)
 	h.push(m.req.Args)
 	err := m.L.PCall(2, 1, nil)
-	if m.ended != nil { // it was cut off anywhere, and may run again
+	if m.stopReason != nil { // it was cut off anywhere, and may run again
 		delete(h.instances, f.library)
 	}
 	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {
@@ -110,7 +110,7 @@ func (h *host) call(f *Function, c *compiled) error {
 
 // mayKeep tells whether functions can reach a table through their upvalues. There is no other place for a value to stay:
 // globals are read-only, and the compiler puts each upvalue that is assigned to into a table (binding.boxed).
-func mayKeep(callbacks []*lua.LFunction) bool {
+func mayHoldState(callbacks []*lua.LFunction) bool {
 	seen := map[*lua.LFunction]bool{}
 	for queue := slices.Clone(callbacks); len(queue) > 0; queue = queue[1:] {
 		for _, u := range queue[0].Upvalues {

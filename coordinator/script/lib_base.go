@@ -103,14 +103,14 @@ func (m *vm) baseGetmetatable(L *lua.LState) int {
 
 // metatable is what scripts see as t's; that of a proxy is hidden.
 func (m *vm) metatable(t *lua.LTable) lua.LValue {
-	if _, ok := m.contents[t]; ok {
-		return t.Metatable.(*lua.LTable).RawGetString(shownMeta)
+	if _, ok := m.proxied[t]; ok {
+		return t.Metatable.(*lua.LTable).RawGetString(visibleMetaField)
 	}
 	if meta, ok := t.Metatable.(*lua.LTable); ok {
 		if hidden := meta.RawGetString("__metatable"); hidden != lua.LNil {
 			return hidden
 		}
-		for proxy, inner := range m.contents { // the order is not seen
+		for proxy, inner := range m.proxied { // the order is not seen
 			if inner == meta { // setmetatable was given a read-only table, which must stay so
 				return proxy
 			}
@@ -129,10 +129,10 @@ func (m *vm) baseSetmetatable(L *lua.LState) int {
 	if old, ok := t.Metatable.(*lua.LTable); ok && old.RawGetString("__metatable") != lua.LNil {
 		m.fail(L, 1, "cannot change a protected metatable")
 	}
-	m.writing(L, t)
+	m.checkWritable(L, t)
 	t.Metatable = meta
 	if isTable {
-		t.Metatable = m.reading(meta.(*lua.LTable))
+		t.Metatable = m.unwrap(meta.(*lua.LTable))
 	}
 	L.SetTop(1)
 	return 1
@@ -147,7 +147,7 @@ func (m *vm) baseIpairs(L *lua.LState) int {
 }
 
 func (m *vm) ipairsStep(L *lua.LState) int {
-	t, i := m.reading(m.checkTable(L, 1)), m.checkInt(L, 2)+1
+	t, i := m.unwrap(m.checkTable(L, 1)), m.checkInt(L, 2)+1
 	v := t.RawGetInt(i)
 	if v == lua.LNil {
 		return 0
@@ -166,9 +166,9 @@ func (m *vm) basePairs(L *lua.LState) int {
 }
 
 func (m *vm) baseNext(L *lua.LState) int {
-	t := m.reading(m.checkTable(L, 1))
+	t := m.unwrap(m.checkTable(L, 1))
 	k := L.Get(2)
-	if k != lua.LNil && foreign(t, k) {
+	if k != lua.LNil && neverKeyOf(t, k) {
 		m.fail(L, 0, "invalid key to 'next'")
 	}
 	k, v := nextEntry(t, k)
@@ -183,7 +183,7 @@ func (m *vm) baseNext(L *lua.LState) int {
 
 // foreign tells that k was surely never a key of t: gopher-lua would begin
 // again from the first key.
-func foreign(t *lua.LTable, k lua.LValue) bool {
+func neverKeyOf(t *lua.LTable, k lua.LValue) bool {
 	if arrayIndex(k) > 0 {
 		return *arrayOf(t) == nil
 	}
@@ -198,7 +198,7 @@ func (m *vm) baseRawequal(L *lua.LState) int {
 }
 
 func (m *vm) baseRawget(L *lua.LState) int {
-	t := m.reading(m.checkTable(L, 1))
+	t := m.unwrap(m.checkTable(L, 1))
 	L.Push(t.RawGet(m.checkAny(L, 2)))
 	return 1
 }
@@ -212,7 +212,7 @@ func (m *vm) baseRawset(L *lua.LState) int {
 
 // setElement is lua_rawset with its errors, counted.
 func (m *vm) setElement(L *lua.LState, t *lua.LTable, k, v lua.LValue) {
-	m.writing(L, t)
+	m.checkWritable(L, t)
 	if k == lua.LNil {
 		m.fail(L, 0, "table index is nil")
 	}
@@ -309,7 +309,7 @@ func (m *vm) baseType(L *lua.LState) int {
 }
 
 func (m *vm) baseUnpack(L *lua.LState) int {
-	t := m.reading(m.checkTable(L, 1))
+	t := m.unwrap(m.checkTable(L, 1))
 	from := m.optInt(L, 2, 1)
 	to := t.Len()
 	if L.Get(3) != lua.LNil {

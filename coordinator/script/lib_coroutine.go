@@ -56,25 +56,25 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		}
 		return nil, lua.LString("cannot resume " + status + " coroutine")
 	}
-	m.nest(L)
+	m.enterNative(L)
 	if from := m.threads[L]; from != nil {
 		from.status = "normal"
 		defer func() { from.status = "running" }()
 	}
-	co.status, co.native = "running", m.native
+	co.status, co.native = "running", m.nativeCalls
 	state, err, results := L.Resume(th, co.fn, args...)
 	grown := stackSlots(th) - co.slots
 	co.slots += grown
-	m.native = co.native - 1
+	m.nativeCalls = co.native - 1
 	co.status = "suspended"
 	if state != lua.ResumeYield {
 		co.status = "dead"
 		delete(m.threads, th)
 	}
 	if err != nil {
-		failed = m.caught(err)
+		failed = m.errorValue(err)
 	}
-	if m.ended != nil {
+	if m.stopReason != nil {
 		m.stop(L)
 	}
 	m.charge(L, grown*sizeElement)
@@ -135,7 +135,7 @@ func (m *vm) coWrap(L *lua.LState) int {
 
 func (m *vm) coYield(L *lua.LState) int {
 	co := m.threads[L]
-	if co == nil || m.native != co.native {
+	if co == nil || m.nativeCalls != co.native {
 		m.fail(L, 0, "attempt to yield across metamethod/C-call boundary")
 	}
 	return L.Yield(arguments(L, 1)...)

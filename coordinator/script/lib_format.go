@@ -18,7 +18,7 @@ type directive struct {
 
 func (m *vm) strFormat(L *lua.LState) int {
 	format := m.checkString(L, 1)
-	m.work(L, len(format)/bytesPerWork)
+	m.chargeWork(L, len(format)/bytesPerWork)
 	out := make([]byte, 0, len(format)+32)
 	arg := 1
 	for i := 0; i < len(format); i++ {

@@ -177,8 +177,8 @@ func (m *vm) jsonEncode(L *lua.LState, cfg *jsonConfig) int {
 	return 1
 }
 
-func (w *jsonWriter) fail(v lua.LValue, why string) {
-	w.m.fail(w.L, 1, "Cannot serialise "+v.Type().String()+": "+why)
+func (w *jsonWriter) fail(v lua.LValue, reason string) {
+	w.m.fail(w.L, 1, "Cannot serialise "+v.Type().String()+": "+reason)
 }
 
 func (w *jsonWriter) value(v lua.LValue, depth int) {
@@ -190,7 +190,7 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 	case lua.LBool:
 		w.out = strconv.AppendBool(w.out, bool(v))
 	case *lua.LTable:
-		w.table(w.m.reading(v), depth+1)
+		w.table(w.m.unwrap(v), depth+1)
 	case *lua.LNilType:
 		w.out = append(w.out, "null"...)
 	case *lua.LUserData:
@@ -283,7 +283,7 @@ func (w *jsonWriter) arrayLen(t *lua.LTable) int {
 }
 
 func (w *jsonWriter) table(t *lua.LTable, depth int) {
-	w.m.work(w.L, 1+slotsOf(t))
+	w.m.chargeWork(w.L, 1+slotsOf(t))
 	if depth > w.cfg.encodeDepth || depth > maxUnpackDepth {
 		w.m.fail(w.L, 1, fmt.Sprintf("Cannot serialise, excessive nesting (%d)", depth))
 	}
@@ -298,7 +298,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 			w.out = append(w.out, ',')
 		}
 		w.m.charge(w.L, sizeElement)
-		w.m.work(w.L, 1)
+		w.m.chargeWork(w.L, 1)
 		w.value(t.RawGet(lua.LNumber(i)), depth)
 		w.limit()
 	}

@@ -77,7 +77,7 @@ func (r *jsonReader) peek(offset int) byte {
 }
 
 // wrong makes the token an error at the current position.
-func (r *jsonReader) wrong(text jsonToken) {
+func (r *jsonReader) setError(text jsonToken) {
 	r.kind, r.at = text, r.pos
 }
 
@@ -102,7 +102,7 @@ func (r *jsonReader) next() {
 		r.text()
 	case c == '-' || isDigit(c):
 		if !r.cfg.decodeInvalid && r.invalidNumber() {
-			r.wrong("invalid number")
+			r.setError("invalid number")
 			return
 		}
 		r.number()
@@ -115,7 +115,7 @@ func (r *jsonReader) next() {
 	case strings.IndexByte("iInN+", c) >= 0 && r.cfg.decodeInvalid && r.invalidNumber():
 		r.number()
 	default:
-		r.wrong("invalid token")
+		r.setError("invalid token")
 	}
 }
 
@@ -149,7 +149,7 @@ func (r *jsonReader) number() {
 	n := numberLen(r.src[r.pos:])
 	f, ok := parseNumber(r.src[r.pos : r.pos+n])
 	if n == 0 || !ok {
-		r.wrong("invalid number")
+		r.setError("invalid number")
 		return
 	}
 	r.word(jsonNumber, lua.LNumber(f), n)
@@ -222,7 +222,7 @@ func (r *jsonReader) text() {
 		c := r.peek(0)
 		switch {
 		case c == 0:
-			r.wrong("unexpected end of string")
+			r.setError("unexpected end of string")
 			return
 		case c == '"':
 			r.m.reserve(r.L, len(out))
@@ -236,7 +236,7 @@ func (r *jsonReader) text() {
 		if r.peek(1) == 'u' {
 			rune, size, ok := r.unicode()
 			if !ok {
-				r.wrong("invalid unicode escape code")
+				r.setError("invalid unicode escape code")
 				return
 			}
 			out = utf8.AppendRune(out, rune)
@@ -245,7 +245,7 @@ func (r *jsonReader) text() {
 		}
 		e, ok := jsonEscapes[r.peek(1)]
 		if !ok {
-			r.wrong("invalid escape code")
+			r.setError("invalid escape code")
 			return
 		}
 		out = append(out, e)
@@ -284,7 +284,7 @@ func (r *jsonReader) hex4(offset int) (n rune, ok bool) {
 // read makes a value of the token at hand and those after it that belong to it.
 func (r *jsonReader) read() lua.LValue {
 	r.m.charge(r.L, sizeElement)
-	r.m.work(r.L, 1)
+	r.m.chargeWork(r.L, 1)
 	switch r.kind {
 	case jsonString, jsonNumber, jsonBoolean, jsonNull:
 		return r.value

@@ -59,7 +59,7 @@ func (p *packer) value(v lua.LValue, depth int) {
 		p.number(float64(v))
 	case *lua.LTable:
 		if depth < maxPackDepth {
-			p.table(p.m.reading(v), depth)
+			p.table(p.m.unwrap(v), depth)
 			return
 		}
 		p.out = append(p.out, 0xc0)
@@ -120,7 +120,7 @@ func (p *packer) integer(n int64) {
 
 // table writes an array if the keys are exactly 1 to n, else a map.
 func (p *packer) table(t *lua.LTable, depth int) {
-	p.m.work(p.L, 1+slotsOf(t))
+	p.m.chargeWork(p.L, 1+slotsOf(t))
 	n, top, array := 0, 0, true
 	t.ForEach(func(k, _ lua.LValue) {
 		n++
@@ -207,7 +207,7 @@ type unpacker struct {
 // maxUnpackDepth bounds the nesting of what is unpacked: Lua's stack ends there.
 const maxUnpackDepth = 7990
 
-func (u *unpacker) take(n uint64) string {
+func (u *unpacker) read(n uint64) string {
 	if uint64(len(u.data)) < n {
 		u.m.fail(u.L, 1, "Missing bytes in input.")
 	}
@@ -218,7 +218,7 @@ func (u *unpacker) take(n uint64) string {
 
 // uint reads an unsigned integer of n bytes.
 func (u *unpacker) uint(n uint64) (v uint64) {
-	for _, c := range []byte(u.take(n)) {
+	for _, c := range []byte(u.read(n)) {
 		v = v<<8 | uint64(c)
 	}
 	return v
@@ -226,11 +226,11 @@ func (u *unpacker) uint(n uint64) (v uint64) {
 
 func (u *unpacker) value(depth int) lua.LValue {
 	u.m.charge(u.L, sizeElement)
-	u.m.work(u.L, 1)
+	u.m.chargeWork(u.L, 1)
 	if depth > maxUnpackDepth {
 		u.m.fail(u.L, 1, "stack overflow (in function mp_decode_to_lua_array)")
 	}
-	c := u.take(1)[0]
+	c := u.read(1)[0]
 	switch {
 	case c < 0x80:
 		return lua.LNumber(c)
@@ -280,7 +280,7 @@ func (u *unpacker) wide(c byte, depth int) lua.LValue {
 }
 
 func (u *unpacker) text(n uint64) lua.LValue {
-	s := u.take(n)
+	s := u.read(n)
 	u.m.reserve(u.L, len(s))
 	return lua.LString([]byte(s))
 }

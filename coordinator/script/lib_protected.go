@@ -9,17 +9,17 @@ import (
 // protected calls the function below nargs arguments on the stack and returns
 // how many results it left, or the value of its error.
 func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
-	m.nest(L)
-	native := m.native
+	m.enterNative(L)
+	native := m.nativeCalls
 	base := L.GetTop() - nargs - 1
 	L.Insert(m.trampoline, base+1)
 	err := L.PCall(nargs+1, lua.MultRet, nil)
-	m.native = native - 1
+	m.nativeCalls = native - 1
 	if err == nil {
 		return L.GetTop() - base, nil
 	}
-	v := m.caught(err)
-	if m.ended != nil {
+	v := m.errorValue(err)
+	if m.stopReason != nil {
 		m.stop(L)
 	}
 	return 0, v
@@ -34,7 +34,7 @@ func (m *vm) basePcall(L *lua.LState) int {
 		return n + 1
 	}
 	if t, ok := failed.(*lua.LTable); ok {
-		if s, ok := toText(m.reading(t).RawGetString("err")); ok {
+		if s, ok := toText(m.unwrap(t).RawGetString("err")); ok {
 			failed = lua.LString(s)
 		}
 	}
@@ -101,11 +101,11 @@ const (
 
 func (m *vm) loadText(L *lua.LState, text, name string) int {
 	if err := m.req.mayCompile(len(text)); err != nil {
-		m.end(err)
+		m.terminate(err)
 		m.stop(L)
 	}
 	m.charge(L, min(len(text)*compileCost, maxCompileCost))
-	m.work(L, len(text))
+	m.chargeWork(L, len(text))
 	c, err := compileChunk(text, strings.Clone(displayName(name)), anyChunk)
 	if err != nil {
 		L.Push(lua.LNil)
@@ -118,15 +118,15 @@ func (m *vm) loadText(L *lua.LState, text, name string) int {
 
 // displayName shortens a chunk's name as Lua's messages do.
 func displayName(name string) string {
-	const room = 60
+	const maxLen = 60
 	if name != "" && (name[0] == '=' || name[0] == '@') {
-		return name[1:min(len(name), room)]
+		return name[1:min(len(name), maxLen)]
 	}
 	line, _, more := strings.Cut(name, "\n")
 	const frame = len(`[string "..."]`) + 1
-	if more || len(line) > room-frame {
-		if len(line) > room-frame {
-			line = line[:room-frame]
+	if more || len(line) > maxLen-frame {
+		if len(line) > maxLen-frame {
+			line = line[:maxLen-frame]
 		}
 		return `[string "` + line + `..."]`
 	}

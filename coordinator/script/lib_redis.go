@@ -47,7 +47,7 @@ func (m *vm) redisLibrary() *lua.LTable {
 }
 
 // refuse raises an error of the redis library, which is a table.
-func (m *vm) refuse(L *lua.LState, text string) { m.raise(L, m.errorTable("ERR "+text)) }
+func (m *vm) raiseRedisError(L *lua.LState, text string) { m.raise(L, m.errorTable("ERR "+text)) }
 
 func (m *vm) redisErrorReply(L *lua.LState) int {
 	s, ok := L.Get(1).(lua.LString)
@@ -73,25 +73,25 @@ func (m *vm) redisStatusReply(L *lua.LState) int {
 
 func (m *vm) redisSha1hex(L *lua.LState) int {
 	if L.GetTop() != 1 {
-		m.refuse(L, "wrong number of arguments")
+		m.raiseRedisError(L, "wrong number of arguments")
 	}
 	s, _ := toText(L.Get(1))
-	m.work(L, len(s)/bytesPerWork)
+	m.chargeWork(L, len(s)/bytesPerWork)
 	L.Push(lua.LString(shaOf(bytesOf(s))))
 	return 1
 }
 
 func (m *vm) redisLog(L *lua.LState) int {
 	if L.GetTop() < 2 {
-		m.refuse(L, "redis.log() requires two arguments or more.")
+		m.raiseRedisError(L, "redis.log() requires two arguments or more.")
 	}
 	f, ok := toNumber(L.Get(1))
 	if !ok {
-		m.refuse(L, "First argument must be a number (log level).")
+		m.raiseRedisError(L, "First argument must be a number (log level).")
 	}
 	level := int(truncate(f))
 	if level < 0 || level > logWarning {
-		m.refuse(L, "Invalid debug level.")
+		m.raiseRedisError(L, "Invalid debug level.")
 	}
 	if m.engine.opts.Log == nil {
 		return 0
@@ -111,7 +111,7 @@ func (m *vm) redisLog(L *lua.LState) int {
 
 func (m *vm) redisSetresp(L *lua.LState) int {
 	if L.GetTop() != 1 {
-		m.refuse(L, "redis.setresp() requires one argument.")
+		m.raiseRedisError(L, "redis.setresp() requires one argument.")
 	}
 	f, _ := toNumber(L.Get(1))
 	switch truncate(f) {
@@ -120,7 +120,7 @@ func (m *vm) redisSetresp(L *lua.LState) int {
 	case reply.RESP3:
 		m.resp = reply.RESP3
 	default:
-		m.refuse(L, "RESP version must be 2 or 3.")
+		m.raiseRedisError(L, "RESP version must be 2 or 3.")
 	}
 	return 0
 }
@@ -129,11 +129,11 @@ func (m *vm) redisSetresp(L *lua.LState) int {
 // replicated.
 func (m *vm) redisSetRepl(L *lua.LState) int {
 	if L.GetTop() != 1 {
-		m.refuse(L, "redis.set_repl() requires two arguments.")
+		m.raiseRedisError(L, "redis.set_repl() requires two arguments.")
 	}
 	f, _ := toNumber(L.Get(1))
 	if truncate(f)&^replAll != 0 {
-		m.refuse(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+		m.raiseRedisError(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return 0
 }
@@ -148,7 +148,7 @@ func (m *vm) redisCheckACL(L *lua.LState) int {
 		known, allowed = checker.CheckACL(args)
 	}
 	if !known {
-		m.refuse(L, "Invalid command passed to redis.acl_check_cmd()")
+		m.raiseRedisError(L, "Invalid command passed to redis.acl_check_cmd()")
 	}
 	L.Push(lua.LBool(allowed))
 	return 1

@@ -105,7 +105,7 @@ func (m *vm) strRep(L *lua.LState) int {
 		return 1
 	}
 	if n > m.engine.opts.StringLimit/len(s) {
-		m.end(errMemory)
+		m.terminate(errMemory)
 		m.stop(L)
 	}
 	m.reserve(L, n*len(s))
@@ -143,10 +143,10 @@ func (m *vm) index(L *lua.LState, s, needle string) int {
 	for at := 0; ; at++ {
 		i := strings.Index(s[at:], prefix)
 		if i < 0 {
-			m.work(L, (len(s)-at)/bytesPerWork)
+			m.chargeWork(L, (len(s)-at)/bytesPerWork)
 			return -1
 		}
-		m.work(L, 1+(i+len(needle))/bytesPerWork)
+		m.chargeWork(L, 1+(i+len(needle))/bytesPerWork)
 		if at += i; strings.HasPrefix(s[at:], needle) {
 			return at
 		}
@@ -210,7 +210,7 @@ func (m *vm) strGmatch(L *lua.LState) int {
 		return 0
 	})
 	// The upvalues make the two strings visible to the count of live memory.
-	iterator.Upvalues = []*lua.Upvalue{closed(lua.LString(s)), closed(L.Get(2))}
+	iterator.Upvalues = []*lua.Upvalue{closedUpvalue(lua.LString(s)), closedUpvalue(L.Get(2))}
 	L.Push(iterator)
 	return 1
 }
@@ -290,7 +290,7 @@ func (m *vm) replacement(ms *matcher, out []byte, repl lua.LValue, from, to int)
 // once more when it becomes a string.
 func (m *vm) reserveGrowth(L *lua.LState, have, n int) {
 	if have > m.engine.opts.StringLimit-n {
-		m.end(errMemory)
+		m.terminate(errMemory)
 		m.stop(L)
 	}
 	m.charge(L, n)

@@ -31,16 +31,16 @@ type layout struct {
 
 func (m *vm) layout(L *lua.LState) *layout {
 	text := m.checkString(L, 1)
-	m.work(L, len(text))
+	m.chargeWork(L, len(text))
 	if i := bytes.IndexByte(bytesOf(text), 0); i >= 0 {
 		text = text[:i]
 	}
 	return &layout{m: m, L: L, text: text, align: 1}
 }
 
-func (f *layout) number(otherwise int) int {
+func (f *layout) number(fallback int) int {
 	if f.text == "" || !isDigit(f.text[0]) {
-		return otherwise
+		return fallback
 	}
 	n := 0
 	for f.text != "" && isDigit(f.text[0]) {
@@ -207,7 +207,7 @@ func (m *vm) structUnpack(L *lua.LState) int {
 		m.argError(L, 3, "offset must be 1 or greater")
 	}
 	var out []lua.LValue
-	room := func(size int) {
+	require := func(size int) {
 		if size > len(data) || pos > len(data)-size {
 			m.argError(L, 2, "data string too short")
 		}
@@ -215,7 +215,7 @@ func (m *vm) structUnpack(L *lua.LState) int {
 	for f.text != "" {
 		opt, size, padding := f.next(pos)
 		pos += padding
-		room(size)
+		require(size)
 		if len(out) >= maxResults {
 			m.fail(L, 1, "stack overflow (too many results)")
 		}
@@ -230,8 +230,8 @@ func (m *vm) structUnpack(L *lua.LState) int {
 			out = append(out, lua.LNumber(math.Float64frombits(f.bits(field))))
 		case 'c':
 			if size == 0 {
-				out, size = m.takeSize(L, out)
-				room(size)
+				out, size = m.popSize(L, out)
+				require(size)
 			}
 			m.reserve(L, size)
 			out = append(out, lua.LString(data[pos:pos+size]))
@@ -266,7 +266,7 @@ func (f *layout) bits(b []byte) (u uint64) {
 }
 
 // takeSize removes the last value, which is the size of a "c0" field.
-func (m *vm) takeSize(L *lua.LState, out []lua.LValue) ([]lua.LValue, int) {
+func (m *vm) popSize(L *lua.LState, out []lua.LValue) ([]lua.LValue, int) {
 	if len(out) == 0 {
 		m.fail(L, 1, "format 'c0' needs a previous size")
 	}

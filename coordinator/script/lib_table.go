@@ -22,7 +22,7 @@ func (m *vm) tableFunctions() library {
 
 func (m *vm) tabConcat(L *lua.LState) int {
 	sep := m.optString(L, 2, "")
-	t := m.reading(m.checkTable(L, 1))
+	t := m.unwrap(m.checkTable(L, 1))
 	i := m.optInt(L, 3, 1)
 	last := m.optInt(L, 4, t.Len())
 	size := 0
@@ -44,7 +44,7 @@ func (m *vm) tabConcat(L *lua.LState) int {
 		}
 	}
 	m.reserve(L, size)
-	m.work(L, max(last-i, 0)>>2)
+	m.chargeWork(L, max(last-i, 0)>>2)
 	out := make([]byte, 0, size)
 	for k := i; k <= last; k++ {
 		out = appendText(out, t.RawGet(lua.LNumber(k)))
@@ -57,7 +57,7 @@ func (m *vm) tabConcat(L *lua.LState) int {
 }
 
 func (m *vm) tabForeach(L *lua.LState) int {
-	t, fn := m.reading(m.checkTable(L, 1)), m.checkFunction(L, 2)
+	t, fn := m.unwrap(m.checkTable(L, 1)), m.checkFunction(L, 2)
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = nextEntry(t, k) {
 		if r := m.invoke(L, fn, k, v); r != lua.LNil {
 			L.Push(r)
@@ -68,7 +68,7 @@ func (m *vm) tabForeach(L *lua.LState) int {
 }
 
 func (m *vm) tabForeachi(L *lua.LState) int {
-	t, fn := m.reading(m.checkTable(L, 1)), m.checkFunction(L, 2)
+	t, fn := m.unwrap(m.checkTable(L, 1)), m.checkFunction(L, 2)
 	for i, n := 1, t.Len(); i <= n; i++ {
 		if r := m.invoke(L, fn, lua.LNumber(i), t.RawGetInt(i)); r != lua.LNil {
 			L.Push(r)
@@ -79,7 +79,7 @@ func (m *vm) tabForeachi(L *lua.LState) int {
 }
 
 func (m *vm) tabGetn(L *lua.LState) int {
-	L.Push(lua.LNumber(m.reading(m.checkTable(L, 1)).Len()))
+	L.Push(lua.LNumber(m.unwrap(m.checkTable(L, 1)).Len()))
 	return 1
 }
 
@@ -91,7 +91,7 @@ func (m *vm) tabSetn(L *lua.LState) int {
 
 func (m *vm) tabMaxn(L *lua.LState) int {
 	top := lua.LNumber(0)
-	m.reading(m.checkTable(L, 1)).ForEach(func(k, _ lua.LValue) {
+	m.unwrap(m.checkTable(L, 1)).ForEach(func(k, _ lua.LValue) {
 		if n, ok := k.(lua.LNumber); ok && n > top {
 			top = n
 		}
@@ -102,7 +102,7 @@ func (m *vm) tabMaxn(L *lua.LState) int {
 
 func (m *vm) tabInsert(L *lua.LState) int {
 	t := m.checkTable(L, 1)
-	m.writing(L, t)
+	m.checkWritable(L, t)
 	end := t.Len() + 1
 	switch L.GetTop() {
 	case 2:
@@ -112,12 +112,12 @@ func (m *vm) tabInsert(L *lua.LState) int {
 		pos := m.checkInt(L, 2)
 		m.countKey(L, t, lua.LNumber(max(pos, end)))
 		if 1 <= pos && pos < end {
-			m.work(L, (end-pos)>>3)
+			m.chargeWork(L, (end-pos)>>3)
 			t.Insert(pos, L.Get(3))
 			return 0
 		}
 		for i := end; i > pos; i-- { // a position below 1 moves all up, also the keys below 1
-			m.work(L, 1)
+			m.chargeWork(L, 1)
 			t.RawSetInt(i, t.RawGet(lua.LNumber(i-1)))
 		}
 		t.RawSet(lua.LNumber(pos), L.Get(3))
@@ -134,8 +134,8 @@ func (m *vm) tabRemove(L *lua.LState) int {
 	if pos < 1 || pos > end {
 		return 0
 	}
-	m.writing(L, t)
-	m.work(L, (end-pos)>>3)
+	m.checkWritable(L, t)
+	m.chargeWork(L, (end-pos)>>3)
 	L.Push(t.RawGetInt(pos))
 	if t.MaxN() == end {
 		if pos == end {
@@ -159,7 +159,7 @@ func (m *vm) tabSort(L *lua.LState) int {
 	}
 	n := t.Len()
 	if n > 1 {
-		m.writing(L, t)
+		m.checkWritable(L, t)
 	}
 	s.sort(1, n)
 	return 0
@@ -183,7 +183,7 @@ func (s *sorter) swap(i, j int) {
 }
 
 func (s *sorter) before(a, b lua.LValue) bool {
-	s.m.work(s.L, 1)
+	s.m.chargeWork(s.L, 1)
 	if s.less != nil {
 		return lua.LVAsBool(s.m.invoke(s.L, s.less, a, b))
 	}

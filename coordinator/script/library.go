@@ -92,16 +92,16 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 		return nil, err
 	}
 	m, pool := e.interpreter(true)
-	defer pool.give(m)
+	defer pool.put(m)
 	m.begin(&Request{MaxSteps: uint64(min(loadSteps, *budget)), OutOfSteps: errLoadTimeout}, c)
 	defer m.finish()
 	r, err := m.host.load(c)
 	*budget -= int64(m.steps)
 	switch {
-	case isAbort(m.ended):
+	case isAbort(m.stopReason):
 		return nil, errLoadTimeout
 	case err != nil:
-		return nil, reply.Error("ERR Error registering functions: " + oneLine(m.errorText(m.caught(err))))
+		return nil, reply.Error("ERR Error registering functions: " + oneLine(m.errorText(m.errorValue(err))))
 	case len(r.functions) == 0:
 		return nil, reply.Error("ERR No functions registered")
 	}
@@ -128,12 +128,12 @@ func LibraryName(code string) (name string, err error) {
 		return "", reply.Error("ERR Missing library metadata")
 	}
 	line, _, found := strings.Cut(code, "\n")
-	words, ok := quoted.Split(line)
+	fields, ok := quoted.Split(line)
 	if !found || !ok {
 		return "", reply.Error("ERR Invalid library metadata")
 	}
 	named := false
-	for _, word := range words[1:] {
+	for _, word := range fields[1:] {
 		key, value, ok := strings.Cut(word, "=")
 		switch {
 		case !ok || !strings.EqualFold(key, "name"):
@@ -143,7 +143,7 @@ func LibraryName(code string) (name string, err error) {
 		}
 		name, named = value, true
 	}
-	switch engine := words[0][len("#!"):]; {
+	switch engine := fields[0][len("#!"):]; {
 	case !named:
 		return "", reply.Error("ERR Library name was not given")
 	case !isName(name):

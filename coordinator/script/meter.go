@@ -43,16 +43,16 @@ const (
 // meter bounds a run's time and memory. The interpreter asks it at each
 // instruction, as its context.
 type meter struct {
-	vm      *vm
-	steps   uint64
-	next    uint64 // steps at which to look again
-	max     uint64 // steps allowed, 0 is no limit
-	charged int    // bytes allocated since live memory was counted
-	live    int    // bytes live when last counted
-	built   int    // the part of charged that is known, not estimated from the steps
-	input   int    // bytes of the code, the keys and the arguments
-	stride  int    // instructions between the last check and the next
-	ended   error  // why the run ends; the script cannot catch it
+	vm         *vm
+	steps      uint64
+	nextCheck  uint64 // steps at which to look again
+	max        uint64 // steps allowed, 0 is no limit
+	charged    int    // bytes allocated since live memory was counted
+	live       int    // bytes live when last counted
+	built      int    // the part of charged that is known, not estimated from the steps
+	input      int    // bytes of the code, the keys and the arguments
+	stride     int    // instructions between the last check and the next
+	stopReason error  // why the run ends; the script cannot catch it
 }
 
 // The reasons for which a run is ended.
@@ -71,22 +71,22 @@ var closedChannel = func() chan struct{} {
 }()
 
 func (b *meter) reset(max uint64) {
-	b.steps, b.next, b.max = 0, 1, max
-	b.charged, b.live, b.built, b.ended = 0, 0, 0, nil
+	b.steps, b.nextCheck, b.max = 0, 1, max
+	b.charged, b.live, b.built, b.stopReason = 0, 0, 0, nil
 }
 
 // Done is called at every instruction; a closed channel ends the script.
 func (b *meter) Done() <-chan struct{} {
 	b.steps++
-	if b.steps < b.next {
+	if b.steps < b.nextCheck {
 		return nil
 	}
-	return b.look()
+	return b.check()
 }
 
-func (b *meter) look() <-chan struct{} {
+func (b *meter) check() <-chan struct{} {
 	switch {
-	case b.ended != nil:
+	case b.stopReason != nil:
 	case b.steps == 1:
 		b.schedule()
 		b.vm.L.Panic = b.vm.panic // PCall has set one that is not ours
@@ -95,14 +95,14 @@ func (b *meter) look() <-chan struct{} {
 		b.schedule()
 		switch kill := b.vm.req.Kill; {
 		case kill != nil && kill.Load():
-			b.end(errKilled)
+			b.terminate(errKilled)
 		case b.max != 0 && b.steps > b.max, b.vm.req.overdue():
-			b.end(b.vm.req.overrun())
+			b.terminate(b.vm.req.overrun())
 		default:
 			b.charge(executed * bytesPerStep)
 		}
 	}
-	if b.ended == nil {
+	if b.stopReason == nil {
 		return nil
 	}
 	return closedChannel
@@ -114,15 +114,15 @@ func (b *meter) schedule() {
 	if held := b.input + b.live + b.built; held > scanBytes/checkEvery {
 		b.stride = max(scanBytes/held, minCheckEvery)
 	}
-	b.next = b.steps + uint64(b.stride)
+	b.nextCheck = b.steps + uint64(b.stride)
 }
 
 // end makes every further instruction fail.
-func (b *meter) end(reason error) {
-	if b.ended == nil {
-		b.ended = reason
+func (b *meter) terminate(reason error) {
+	if b.stopReason == nil {
+		b.stopReason = reason
 	}
-	b.next = 0
+	b.nextCheck = 0
 }
 
 // charge counts n allocated bytes and tells whether the run may go on.
@@ -131,22 +131,22 @@ func (b *meter) charge(n int) bool {
 	limit := b.vm.engine.opts.MemoryLimit
 	every := min(countEvery, limit/4)
 	if b.charged < every && n < limit {
-		return b.ended == nil
+		return b.stopReason == nil
 	}
 	b.live = b.vm.countLive(limit)
 	b.charged, b.built = 0, 0
 	if b.live > limit || n > limit-b.live {
-		b.end(errMemory)
+		b.terminate(errMemory)
 	}
-	return b.ended == nil
+	return b.stopReason == nil
 }
 
 // Err, Deadline and Value complete context.Context.
 func (b *meter) Err() error {
-	if b.ended == nil {
+	if b.stopReason == nil {
 		return nil
 	}
-	return b.ended
+	return b.stopReason
 }
 
 func (b *meter) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }
@@ -160,7 +160,7 @@ var _ context.Context = (*meter)(nil)
 // leaves its event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
 	if m.built += n; n >= bytesPerWork {
-		m.work(L, n/bytesPerWork)
+		m.chargeWork(L, n/bytesPerWork)
 	}
 	if !m.meter.charge(n) {
 		m.stop(L)
@@ -169,18 +169,18 @@ func (m *vm) charge(L *lua.LState, n int) {
 
 // work counts n units of work outside the interpreter, such as steps of a
 // pattern match, as instructions.
-func (m *vm) work(L *lua.LState, n int) {
+func (m *vm) chargeWork(L *lua.LState, n int) {
 	m.steps += uint64(n)
-	if m.steps >= m.next && m.look() != nil {
+	if m.steps >= m.nextCheck && m.check() != nil {
 		m.stop(L)
 	}
 }
 
 // stop unwinds a run that has ended.
-func (m *vm) stop(L *lua.LState) { m.fail(L, 0, m.ended.Error()) }
+func (m *vm) stop(L *lua.LState) { m.fail(L, 0, m.stopReason.Error()) }
 
 // census adds up what can be reached from the interpreter.
-type census struct {
+type heapWalker struct {
 	m       *vm
 	limit   int
 	total   int
@@ -192,8 +192,8 @@ type census struct {
 // countLive returns the bytes that the script can still reach, or a number over
 // limit as soon as it is known to be larger.
 func (m *vm) countLive(limit int) int {
-	c := &census{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
-	for proxy, inner := range m.contents {
+	c := &heapWalker{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
+	for proxy, inner := range m.proxied {
 		c.seen[proxy], c.seen[inner] = struct{}{}, struct{}{}
 	}
 	c.add(&m.keys.table)
@@ -211,12 +211,12 @@ func (m *vm) countLive(limit int) int {
 	for len(c.queue) > 0 && c.total <= limit {
 		v := c.queue[len(c.queue)-1]
 		c.queue = c.queue[:len(c.queue)-1]
-		c.open(v)
+		c.visit(v)
 	}
 	return c.total
 }
 
-func (c *census) add(v lua.LValue) {
+func (c *heapWalker) add(v lua.LValue) {
 	switch v := v.(type) {
 	case nil:
 	case lua.LString:
@@ -238,7 +238,7 @@ func (c *census) add(v lua.LValue) {
 	}
 }
 
-func (c *census) open(v lua.LValue) {
+func (c *heapWalker) visit(v lua.LValue) {
 	switch v := v.(type) {
 	case *lua.LTable:
 		c.table(v)
@@ -259,7 +259,7 @@ func (c *census) open(v lua.LValue) {
 }
 
 // code adds a prototype that loadstring has made. The script's own code is counted by the cache.
-func (c *census) code(p *lua.FunctionProto) {
+func (c *heapWalker) code(p *lua.FunctionProto) {
 	if _, ok := c.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(c.m.chunk) {
 		return
 	}
@@ -275,7 +275,7 @@ func (c *census) code(p *lua.FunctionProto) {
 }
 
 // table adds a table, including the slots and keys of deleted elements, which it never releases.
-func (c *census) table(t *lua.LTable) {
+func (c *heapWalker) table(t *lua.LTable) {
 	array, keys := *arrayOf(t), hashKeysOf(t)
 	c.total += sizeTable + sizeElement*cap(array) + sizeField*len(keys)
 	c.add(t.Metatable)
@@ -295,7 +295,7 @@ func (c *census) table(t *lua.LTable) {
 // stack adds the values on a thread's stack. The interpreter has no accessor
 // for it, but its debug interface reads locals by number relative to a frame,
 // also below the frame, until the stack ends.
-func (c *census) stack(L *lua.LState) {
+func (c *heapWalker) stack(L *lua.LState) {
 	frame, ok := L.GetStack(0)
 	if !ok {
 		return

@@ -59,11 +59,11 @@ func keyText(e ast.Expr) string {
 // nameCall records what a call calls.
 func (a *analysis) nameCall(e *ast.FuncCallExpr) {
 	if e.Func != nil {
-		a.found.add(e.Line(), 'c', "", a.describe(e.Func))
+		a.varNames.add(e.Line(), 'c', "", a.describe(e.Func))
 		return
 	}
-	a.found.add(e.Line(), 'c', "", "method '"+e.Method+"'")
-	a.found.add(e.Line(), 'i', e.Method, a.describe(e.Receiver))
+	a.varNames.add(e.Line(), 'c', "", "method '"+e.Method+"'")
+	a.varNames.add(e.Line(), 'i', e.Method, a.describe(e.Receiver))
 }
 
 // size estimates the bytes that the map occupies.

@@ -37,14 +37,14 @@ func (s *matcher) step() {
 	s.steps++
 	if s.steps == workEvery {
 		s.steps = 0
-		s.m.work(s.L, workEvery)
+		s.m.chargeWork(s.L, workEvery)
 	}
 }
 
 // scanned counts n bytes that one step has examined.
 func (s *matcher) scanned(n int) {
 	if n >= bytesPerWork {
-		s.m.work(s.L, n/8)
+		s.m.chargeWork(s.L, n/8)
 	}
 }
 
@@ -243,7 +243,7 @@ func (s *matcher) escape(i, p int) (int, int) {
 	case 'f':
 		return s.frontier(i, p+2)
 	}
-	return s.again(i, s.pat[p+1]), p + 2
+	return s.backReference(i, s.pat[p+1]), p + 2
 }
 
 func (s *matcher) frontier(i, p int) (int, int) {
@@ -345,7 +345,7 @@ func (s *matcher) close(i, p int) int {
 }
 
 // again matches what an earlier capture matched.
-func (s *matcher) again(i int, digit byte) int {
+func (s *matcher) backReference(i int, digit byte) int {
 	l := int(digit) - '1'
 	if l < 0 || l >= s.level || s.capture[l].size == captureOpen {
 		s.fail("invalid capture index")

@@ -13,7 +13,7 @@ type pool struct {
 }
 
 // take returns an interpreter, nil if there is none.
-func (p *pool) take() *vm {
+func (p *pool) get() *vm {
 	if m := p.spare.Swap(nil); m != nil {
 		return m
 	}
@@ -30,13 +30,13 @@ func (p *pool) take() *vm {
 }
 
 // give takes an interpreter back unless its run left it in doubt.
-func (p *pool) give(m *vm) {
-	if !m.spoiled && p.spare.CompareAndSwap(nil, m) {
+func (p *pool) put(m *vm) {
+	if !m.tainted && p.spare.CompareAndSwap(nil, m) {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if m.spoiled || len(p.idle) >= m.engine.opts.Idle {
+	if m.tainted || len(p.idle) >= m.engine.opts.Idle {
 		m.L.Close()
 		return
 	}
@@ -49,7 +49,7 @@ func (e *Engine) interpreter(function bool) (*vm, *pool) {
 	if function {
 		p = &e.forFunctions
 	}
-	m := p.take()
+	m := p.get()
 	if m == nil {
 		if m = newVM(e); function {
 			m.host = newHost(m)

@@ -27,26 +27,26 @@ type registration struct {
 // register is redis.register_function.
 func (h *host) register(L *lua.LState) int {
 	var r registration
-	why := "wrong number of arguments to redis.register_function"
+	reason := "wrong number of arguments to redis.register_function"
 	switch {
 	case h.loading == nil:
-		why = "redis.register_function can only be called on FUNCTION LOAD command"
+		reason = "redis.register_function can only be called on FUNCTION LOAD command"
 	case L.GetTop() == 1:
-		why = r.readNamed(L.Get(1))
+		reason = r.readNamed(L.Get(1))
 	case L.GetTop() == 2:
-		why = r.readPositional(L.Get(1), L.Get(2))
+		reason = r.readPositional(L.Get(1), L.Get(2))
 	}
-	if why == "" {
-		why = h.loading.add(&r)
+	if reason == "" {
+		reason = h.loading.add(&r)
 	}
-	if why != "" {
-		h.m.refuse(L, why)
+	if reason != "" {
+		h.m.raiseRedisError(L, reason)
 	}
 	return 0
 }
 
 // add adds a function. Like the methods of registration, it returns what is wrong, "" if nothing is.
-func (all *registry) add(r *registration) (why string) {
+func (all *registry) add(r *registration) (reason string) {
 	if all.bytes += len(r.Name); r.Description != nil {
 		all.bytes += len(*r.Description)
 	}
@@ -63,7 +63,7 @@ func (all *registry) add(r *registration) (why string) {
 	return ""
 }
 
-func (r *registration) readPositional(name, callback lua.LValue) (why string) {
+func (r *registration) readPositional(name, callback lua.LValue) (reason string) {
 	if r.Name, r.named = toText(name); !r.named {
 		return "first argument to redis.register_function must be a string"
 	}
@@ -73,7 +73,7 @@ func (r *registration) readPositional(name, callback lua.LValue) (why string) {
 	return ""
 }
 
-func (r *registration) readNamed(arguments lua.LValue) (why string) {
+func (r *registration) readNamed(arguments lua.LValue) (reason string) {
 	t, ok := arguments.(*lua.LTable)
 	if !ok {
 		return "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments)."
@@ -83,8 +83,8 @@ func (r *registration) readNamed(arguments lua.LValue) (why string) {
 		if !ok {
 			return "named argument key given to redis.register_function is not a string"
 		}
-		if why := r.readArgument(strings.ToLower(key), v); why != "" {
-			return why
+		if reason := r.readArgument(strings.ToLower(key), v); reason != "" {
+			return reason
 		}
 	}
 	switch {
@@ -96,7 +96,7 @@ func (r *registration) readNamed(arguments lua.LValue) (why string) {
 	return ""
 }
 
-func (r *registration) readArgument(key string, v lua.LValue) (why string) {
+func (r *registration) readArgument(key string, v lua.LValue) (reason string) {
 	switch key {
 	case "function_name":
 		if r.Name, r.named = toText(v); !r.named {

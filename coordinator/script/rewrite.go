@@ -8,15 +8,15 @@ import (
 // The helpers that rewritten code calls. No identifier of a script can hold
 // their first byte, so no script can name or replace one.
 const (
-	hidden       = "\x01"
-	helperConcat = hidden + "concat" // a..b..c
-	helperNumber = hidden + "number" // a bound of a numeric for
-	helperKey    = hidden + "key"    // a computed key that is assigned to
-	helperDo     = hidden + "do"     // redis.call whose result is not wanted
-	helperReply  = hidden + "reply"  // redis.call whose result is the script's
-	helperStop   = hidden + "stop"   // a statement of a script that is debugged
-	hiddenTable  = hidden + "table"  // the table of such an assignment
-	hiddenSpare  = hidden + "spare"
+	hidden            = "\x01"
+	helperConcat      = hidden + "concat" // a..b..c
+	helperNumber      = hidden + "number" // a bound of a numeric for
+	helperKey         = hidden + "key"    // a computed key that is assigned to
+	helperCallDiscard = hidden + "do"     // redis.call whose result is not wanted
+	helperCallReturn  = hidden + "reply"  // redis.call whose result is the script's
+	helperStop        = hidden + "stop"   // a statement of a script that is debugged
+	hiddenTable       = hidden + "table"  // the table of such an assignment
+	hiddenSpare       = hidden + "spare"
 
 	helperMod       = hidden + "mod"       // a % b
 	helperPow       = hidden + "pow"       // a ^ b
@@ -44,7 +44,7 @@ func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter 
 		decls:      make(map[any][]*binding),
 		plain:      make(map[*ast.LocalAssignStmt]bool),
 		outer:      make(map[*ast.IdentExpr]bool),
-		found:      make(varNames),
+		varNames:   make(varNames),
 		visible:    make(map[ast.Stmt][]variable),
 		sequential: make(map[*ast.AttrGetExpr]bool),
 		isLocal:    isLocalFunction,
@@ -151,7 +151,7 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 		return append(out, w.definition(s))
 	case *ast.FuncCallStmt:
 		s.Expr = w.value(s.Expr)
-		replaceCall(s.Expr, helperDo)
+		replaceCall(s.Expr, helperCallDiscard)
 	case *ast.DoBlockStmt:
 		s.Stmts = w.stmts(s.Stmts)
 	case *ast.WhileStmt:
@@ -174,7 +174,7 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 	case *ast.ReturnStmt:
 		w.values(s.Exprs)
 		if w.replies && len(s.Exprs) == 1 {
-			replaceCall(s.Exprs[0], helperReply)
+			replaceCall(s.Exprs[0], helperCallReturn)
 		}
 	}
 	return append(out, s)

@@ -18,17 +18,17 @@ var reachSetmetatable = []string{"setmetatable", "_G", "load", "loadstring"}
 type analysis struct {
 	kind chunkKind
 	scopes
-	chunk   string
-	uses    map[*ast.IdentExpr]*binding
-	decls   map[any][]*binding // by *ast statement or *ast.FunctionExpr
-	isLocal []bool             // see syntax.Check
-	order   int                // local statements met so far
-	plain   map[*ast.LocalAssignStmt]bool
-	depth   int
-	varargs bool                    // the main function uses "..."
-	outer   map[*ast.IdentExpr]bool // the name is an upvalue there
-	found   varNames
-	visible map[ast.Stmt][]variable // the locals before each statement, if the chunk is debugged
+	chunk      string
+	uses       map[*ast.IdentExpr]*binding
+	decls      map[any][]*binding // by *ast statement or *ast.FunctionExpr
+	isLocal    []bool             // see syntax.Check
+	localCount int                // local statements met so far
+	plain      map[*ast.LocalAssignStmt]bool
+	depth      int
+	varargs    bool                    // the main function uses "..."
+	outer      map[*ast.IdentExpr]bool // the name is an upvalue there
+	varNames   varNames
+	visible    map[ast.Stmt][]variable // the locals before each statement, if the chunk is debugged
 
 	// sequential has the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
 	// declared outside the loop. Unless either variable is assigned, the table grows by one slot at a time.
@@ -106,8 +106,8 @@ func (a *analysis) assign(s *ast.AssignStmt) {
 }
 
 func (a *analysis) local(s *ast.LocalAssignStmt) {
-	own := a.order < len(a.isLocal) && a.isLocal[a.order]
-	a.order++
+	own := a.localCount < len(a.isLocal) && a.isLocal[a.localCount]
+	a.localCount++
 	if own {
 		a.decls[s] = append(a.decls[s], a.declare(s.Names[0]))
 		a.exprs(s.Exprs)
@@ -218,7 +218,7 @@ func (a *analysis) expr(e ast.Expr) {
 	case *ast.AttrGetExpr:
 		a.expr(e.Object)
 		a.expr(e.Key)
-		a.found.add(e.Line(), 'i', keyText(e.Key), a.describe(e.Object))
+		a.varNames.add(e.Line(), 'i', keyText(e.Key), a.describe(e.Object))
 	case *ast.TableExpr:
 		for _, f := range e.Fields {
 			a.expr(f.Key)
@@ -247,18 +247,18 @@ func (a *analysis) operator(e ast.Expr) {
 	case *ast.ArithmeticOpExpr:
 		a.expr(e.Lhs)
 		a.expr(e.Rhs)
-		a.found.add(e.Line(), 'a', "left", a.describe(e.Lhs))
-		a.found.add(e.Line(), 'a', "right", a.describe(e.Rhs))
+		a.varNames.add(e.Line(), 'a', "left", a.describe(e.Lhs))
+		a.varNames.add(e.Line(), 'a', "right", a.describe(e.Rhs))
 	case *ast.StringConcatOpExpr:
 		a.expr(e.Lhs)
 		a.expr(e.Rhs)
 	case *ast.UnaryMinusOpExpr:
 		a.expr(e.Expr)
-		a.found.add(e.Line(), 'a', "minus", a.describe(e.Expr))
+		a.varNames.add(e.Line(), 'a', "minus", a.describe(e.Expr))
 	case *ast.UnaryNotOpExpr:
 		a.expr(e.Expr)
 	case *ast.UnaryLenOpExpr:
 		a.expr(e.Expr)
-		a.found.add(e.Line(), 'l', "", a.describe(e.Expr))
+		a.varNames.add(e.Line(), 'l', "", a.describe(e.Expr))
 	}
 }

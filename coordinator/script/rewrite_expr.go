@@ -68,7 +68,7 @@ func (w *rewriter) operands(e ast.Expr) {
 // are written as Lua writes them.
 func (w *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	operand := func(e ast.Expr, n int) ast.Expr {
-		w.found.add(e.Line(), 'k', strconv.Itoa(n), w.describe(e))
+		w.varNames.add(e.Line(), 'k', strconv.Itoa(n), w.describe(e))
 		return single(w.value(e))
 	}
 	args := []ast.Expr{operand(e.Lhs, 0)}
@@ -100,8 +100,8 @@ func (w *rewriter) table(t *ast.TableExpr) {
 	for _, f := range t.Fields {
 		if f.Key != nil {
 			f.Key = w.value(f.Key)
-			if computed(f.Key) {
-				f.Key = call(helperKey, f.Key.Line(), nothing(f.Key), single(f.Key))
+			if isComputedKey(f.Key) {
+				f.Key = call(helperKey, f.Key.Line(), nilExpr(f.Key), single(f.Key))
 			}
 		}
 		if f.Value = w.value(f.Value); returnsOneValue(f.Value) {
@@ -110,7 +110,7 @@ func (w *rewriter) table(t *ast.TableExpr) {
 	}
 }
 
-func nothing(at ast.Expr) ast.Expr {
+func nilExpr(at ast.Expr) ast.Expr {
 	n := &ast.NilExpr{}
 	n.SetLine(at.Line())
 	return n
@@ -118,7 +118,7 @@ func nothing(at ast.Expr) ast.Expr {
 
 // computed tells that a key may be any value, so that assigning to it may make
 // a table larger by much more than one element.
-func computed(key ast.Expr) bool {
+func isComputedKey(key ast.Expr) bool {
 	switch key.(type) {
 	case *ast.StringExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr:
 		return false
@@ -127,8 +127,8 @@ func computed(key ast.Expr) bool {
 }
 
 // grows tells whether the assignment to target needs the key helper.
-func (w *rewriter) grows(target *ast.AttrGetExpr) bool {
-	if !computed(target.Key) {
+func (w *rewriter) mayGrowTable(target *ast.AttrGetExpr) bool {
+	if !isComputedKey(target.Key) {
 		return false
 	}
 	if w.metatables { // __newindex may redirect the assignment to another table.
@@ -173,7 +173,7 @@ func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 		return w.assignMany(s)
 	}
 	get, ok := s.Lhs[0].(*ast.AttrGetExpr)
-	guard := ok && w.grows(get)
+	guard := ok && w.mayGrowTable(get)
 	s.Lhs[0] = w.target(s.Lhs[0])
 	w.values(s.Rhs)
 	if !guard {
@@ -199,7 +199,7 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 	guarded := make([]bool, len(s.Lhs))
 	for i, lhs := range s.Lhs {
 		if get, ok := lhs.(*ast.AttrGetExpr); ok {
-			guarded[i] = w.grows(get)
+			guarded[i] = w.mayGrowTable(get)
 		}
 		s.Lhs[i] = w.target(lhs)
 		values.Names = append(values.Names, "\x01value"+strconv.Itoa(i))

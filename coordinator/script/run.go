@@ -14,7 +14,7 @@ import (
 // args belong to the interpreter and are valid during the call only. Where wanted is
 // false the script only looks whether the reply is an error.
 type Caller interface {
-	Call(args [][]byte, w *reply.Writer, wanted bool)
+	Call(args [][]byte, w *reply.Writer, replyUsed bool)
 }
 
 // ACLChecker is what a Caller implements to answer redis.acl_check_cmd: known
@@ -87,19 +87,19 @@ func (r *Request) overrun() error {
 // run is the state of one run of an interpreter.
 type run struct {
 	meter
-	req     *Request
-	resp    uint8  // protocol version of redis.call's replies
-	chunk   string // what positions in the messages of the running code begin with
-	names   varNames
-	own     bool     // the error under way has a message of our own
-	raised  position // where it was raised
-	culprit string   // type of the value it is about, "" if not known
-	native  int      // library functions that are calling back into Lua
-	random  rand48
-	threads map[*lua.LState]*thread
-	args    [][]byte
-	argText []byte
-	answer  reply.Writer
+	req         *Request
+	resp        uint8  // protocol version of redis.call's replies
+	chunk       string // what positions in the messages of the running code begin with
+	names       varNames
+	ownError    bool     // the error under way has a message of our own
+	errorPos    position // where it was raised
+	culprit     string   // type of the value it is about, "" if not known
+	nativeCalls int      // library functions that are calling back into Lua
+	random      rand48
+	threads     map[*lua.LState]*thread
+	args        [][]byte
+	argText     []byte
+	callReply   reply.Writer
 }
 
 // Run executes one script and appends its reply, in the protocol version of
@@ -114,7 +114,7 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 	}
 	m, pool := e.interpreter(req.Function != nil)
 	err = m.runRequest(req, c, out)
-	pool.give(m)
+	pool.put(m)
 	return err
 }
 
@@ -131,7 +131,7 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	start, errs := len(out.Buf), out.Errs
 	m.begin(req, c)
 	m.execute(c, name, out)
-	ended := m.ended
+	ended := m.stopReason
 	m.finish()
 	if isAbort(ended) {
 		out.Buf, out.Errs = out.Buf[:start], errs
@@ -160,7 +160,7 @@ func (m *vm) begin(req *Request, c *compiled) {
 		m.input += len(arg)
 	}
 	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
-	m.own, m.raised, m.native = false, position{}, 0
+	m.ownError, m.errorPos, m.nativeCalls = false, position{}, 0
 	m.random = newRand48(req.Seed)
 }
 
@@ -176,30 +176,30 @@ func (m *vm) callScript(c *compiled) error {
 }
 
 // keptBytes is how large the buffers are that an interpreter keeps between runs.
-const keptBytes = 64 << 10
+const maxRetainedBytes = 64 << 10
 
 // finish lets go of everything that belonged to the run.
 func (m *vm) finish() {
 	// A coroutine that has not ended may have left the interpreter in doubt, as
 	// may a run that was cut off, except by its Caller.
-	if len(m.threads) > 0 || m.ended != nil && !isAbort(m.ended) {
-		m.spoiled = true
+	if len(m.threads) > 0 || m.stopReason != nil && !isAbort(m.stopReason) {
+		m.tainted = true
 	}
 	m.keys.clear(len(m.req.Keys))
 	m.argv.clear(len(m.req.Args))
-	m.req, m.names, m.ended = nil, nil, nil
+	m.req, m.names, m.stopReason = nil, nil, nil
 	m.threads = nil
 	clear(m.args)
 	if cap(m.args) > retainedArgs {
 		m.args = nil
 	}
-	if cap(m.argText) > keptBytes {
+	if cap(m.argText) > maxRetainedBytes {
 		m.argText = nil
 	}
-	if cap(m.answer.Buf) > keptBytes {
-		m.answer.Buf = nil
+	if cap(m.callReply.Buf) > maxRetainedBytes {
+		m.callReply.Buf = nil
 	}
-	if !m.spoiled {
+	if !m.tainted {
 		m.L.SetTop(0)
 		m.L.Env = m.globals
 		*m.json = defaultJSON()
@@ -212,8 +212,8 @@ func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 	defer func() {
 		if r := recover(); r != nil {
 			out.Buf = out.Buf[:start]
-			m.broken()
-			m.replyError(name, lua.LString(m.ended.Error()), out)
+			m.recordPanic()
+			m.replyError(name, lua.LString(m.stopReason.Error()), out)
 		}
 	}()
 	var err error
@@ -223,9 +223,9 @@ func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 		err = m.callScript(c)
 	}
 	if err != nil {
-		v := m.caught(err)
-		if m.ended != nil {
-			v = lua.LString(m.ended.Error())
+		v := m.errorValue(err)
+		if m.stopReason != nil {
+			v = lua.LString(m.stopReason.Error())
 		}
 		m.replyError(name, v, out)
 		return
@@ -237,14 +237,14 @@ func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 
 // broken records a panic inside the interpreter; the run ends and the
 // interpreter is not used again.
-func (m *vm) broken() {
+func (m *vm) recordPanic() {
 	m.engine.recovered.Add(1)
-	m.spoiled = true
-	m.end(errPanic)
+	m.tainted = true
+	m.terminate(errPanic)
 }
 
 // enter calls its first argument with the others, inside PCall.
-func (m *vm) enter(L *lua.LState) int {
+func (m *vm) trampolineCall(L *lua.LState) int {
 	L.Panic = m.panic
 	L.Call(L.GetTop()-1, lua.MultRet)
 	return L.GetTop()
@@ -252,25 +252,25 @@ func (m *vm) enter(L *lua.LState) int {
 
 // panicked raises the error on top of the stack. The interpreter would write a
 // trace of the stack, in time quadratic in its depth, if there were none.
-func (m *vm) panicked(L *lua.LState) {
-	if !m.own {
-		m.raised = m.origin(L)
+func (m *vm) onLuaError(L *lua.LState) {
+	if !m.ownError {
+		m.errorPos = m.origin(L)
 		m.culprit = m.culpritKind(L)
 	}
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: L.Get(-1), StackTrace: "none"})
 }
 
 // caught returns the value of an error that PCall or Resume has stopped.
-func (m *vm) caught(err error) lua.LValue {
-	own := m.own
-	m.own = false
+func (m *vm) errorValue(err error) lua.LValue {
+	own := m.ownError
+	m.ownError = false
 	var api *lua.ApiError
 	if !errors.As(err, &api) {
-		m.broken()
+		m.recordPanic()
 		return lua.LString(err.Error())
 	}
 	if api.Type == lua.ApiErrorPanic {
-		m.broken()
+		m.recordPanic()
 		return lua.LString(errPanic.Error())
 	}
 	if text, ok := api.Object.(lua.LString); ok && !own {
@@ -282,7 +282,7 @@ func (m *vm) caught(err error) lua.LValue {
 // replyError appends an error that the script or function with this name did not catch.
 func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 	text := m.errorText(v)
-	if at := m.raised; at.known {
+	if at := m.errorPos; at.known {
 		text += " script: " + name + ", on " + at.source + ":" + strconv.Itoa(at.line) + "."
 	}
 	out.Error(reply.Error(oneLine(text)))
@@ -294,7 +294,7 @@ func (m *vm) errorText(v lua.LValue) string {
 	if !ok {
 		return "ERR " + m.tostring(m.L, v)
 	}
-	if s, ok := toText(m.reading(t).RawGetString("err")); ok {
+	if s, ok := toText(m.unwrap(t).RawGetString("err")); ok {
 		return s
 	}
 	return "ERR unknown error"

@@ -13,7 +13,7 @@ import (
 const maxResultDepth = 7990
 
 // result writes a script's result as a reply.
-type result struct {
+type resultWriter struct {
 	m     *vm
 	out   *reply.Writer
 	start int
@@ -22,24 +22,24 @@ type result struct {
 // writeResult appends the reply for what a script returned. A result that is
 // larger than the memory limit becomes an error.
 func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
-	if v == m.asIs {
-		out.Raw(m.answer.Buf)
+	if v == m.rawReply {
+		out.Raw(m.callReply.Buf)
 		return
 	}
-	r := result{m: m, out: out, start: len(out.Buf)}
+	r := resultWriter{m: m, out: out, start: len(out.Buf)}
 	errs := out.Errs
 	if !r.value(v, 0) {
 		out.Buf, out.Errs = out.Buf[:r.start], errs
 		reason := errMemory
-		if m.ended != nil {
-			reason = m.ended
+		if m.stopReason != nil {
+			reason = m.stopReason
 		}
 		out.Error(reply.Error("ERR " + reason.Error()))
 	}
 }
 
 // allowed tells whether the run may write more.
-func (r *result) allowed(v lua.LValue) bool {
+func (r *resultWriter) withinLimits(v lua.LValue) bool {
 	size := 0
 	switch v := v.(type) {
 	case lua.LString:
@@ -48,15 +48,15 @@ func (r *result) allowed(v lua.LValue) bool {
 		size = slotsOf(v) * sizeElement
 	}
 	r.m.steps += uint64(1 + size/bytesPerWork)
-	if r.m.steps >= r.m.next {
-		r.m.look()
+	if r.m.steps >= r.m.nextCheck {
+		r.m.check()
 	}
-	return r.m.ended == nil && !r.out.Exceeded() && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
+	return r.m.stopReason == nil && !r.out.Exceeded() && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
 }
 
 // value appends one value; false ends the conversion.
-func (r *result) value(v lua.LValue, depth int) bool {
-	if !r.allowed(v) {
+func (r *resultWriter) value(v lua.LValue, depth int) bool {
+	if !r.withinLimits(v) {
 		return false
 	}
 	if depth > maxResultDepth {
@@ -78,20 +78,20 @@ func (r *result) value(v lua.LValue, depth int) bool {
 			r.out.Null()
 		}
 	case *lua.LTable:
-		return r.table(r.m.reading(v), depth)
+		return r.table(r.m.unwrap(v), depth)
 	default:
 		r.out.Null()
 	}
 	return true
 }
 
-func (r *result) table(t *lua.LTable, depth int) bool {
+func (r *resultWriter) table(t *lua.LTable, depth int) bool {
 	if s, ok := t.RawGetString("err").(lua.LString); ok {
 		r.out.Error(reply.Error(oneLine(string(s))))
 		return true
 	}
 	if s, ok := t.RawGetString("ok").(lua.LString); ok {
-		r.out.Simple(spaced(string(s)))
+		r.out.Simple(replaceNewlines(string(s)))
 		return true
 	}
 	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
@@ -99,23 +99,23 @@ func (r *result) table(t *lua.LTable, depth int) bool {
 		return true
 	}
 	if s, ok := t.RawGetString("big_number").(lua.LString); ok {
-		r.out.BigNumber(spaced(string(s)))
+		r.out.BigNumber(replaceNewlines(string(s)))
 		return true
 	}
 	if inner, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok && r.verbatim(inner) {
 		return true
 	}
 	if inner, ok := t.RawGetString("map").(*lua.LTable); ok {
-		return r.mapping(r.m.reading(inner), depth)
+		return r.mapping(r.m.unwrap(inner), depth)
 	}
 	if inner, ok := t.RawGetString("set").(*lua.LTable); ok {
-		return r.set(r.m.reading(inner), depth)
+		return r.set(r.m.unwrap(inner), depth)
 	}
 	return r.array(t, depth)
 }
 
 // double appends {double=}. Redis 7.0 shows the sign of NaN.
-func (r *result) double(f float64) {
+func (r *resultWriter) double(f float64) {
 	switch {
 	case f == f || !math.Signbit(f):
 		r.out.Double(f)
@@ -128,7 +128,7 @@ func (r *result) double(f float64) {
 
 // verbatim appends {format=, string=}; Redis pads or cuts the format to three
 // characters.
-func (r *result) verbatim(t *lua.LTable) bool {
+func (r *resultWriter) verbatim(t *lua.LTable) bool {
 	format, ok1 := t.RawGetString("format").(lua.LString)
 	text, ok2 := t.RawGetString("string").(lua.LString)
 	if !ok1 || !ok2 {
@@ -144,7 +144,7 @@ func count(t *lua.LTable) (n int) {
 	return n
 }
 
-func (r *result) mapping(t *lua.LTable, depth int) bool {
+func (r *resultWriter) mapping(t *lua.LTable, depth int) bool {
 	r.out.Map(count(t))
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
 		if !r.value(k, depth+1) || !r.value(v, depth+1) {
@@ -154,7 +154,7 @@ func (r *result) mapping(t *lua.LTable, depth int) bool {
 	return true
 }
 
-func (r *result) set(t *lua.LTable, depth int) bool {
+func (r *resultWriter) set(t *lua.LTable, depth int) bool {
 	r.out.Set(count(t))
 	for k, _ := t.Next(lua.LNil); k != lua.LNil; k, _ = t.Next(k) {
 		if !r.value(k, depth+1) {
@@ -165,7 +165,7 @@ func (r *result) set(t *lua.LTable, depth int) bool {
 }
 
 // array appends the elements from 1 up to the first nil.
-func (r *result) array(t *lua.LTable, depth int) bool {
+func (r *resultWriter) array(t *lua.LTable, depth int) bool {
 	n := 0
 	for t.RawGetInt(n+1) != lua.LNil {
 		n++
@@ -180,7 +180,7 @@ func (r *result) array(t *lua.LTable, depth int) bool {
 }
 
 // spaced replaces line breaks, which would end a status early.
-func spaced(s string) string {
+func replaceNewlines(s string) string {
 	if !strings.ContainsAny(s, "\r\n") {
 		return s
 	}

@@ -28,17 +28,17 @@ const (
 // vm is one interpreter. It belongs to one run at a time.
 type vm struct {
 	run
-	engine  *Engine
-	L       *lua.LState
-	globals *lua.LTable // the proxy that scripts see as _G
-	inside  *lua.LTable // the globals themselves
+	engine      *Engine
+	L           *lua.LState
+	globals     *lua.LTable // the proxy that scripts see as _G
+	realGlobals *lua.LTable // the globals themselves
 	// contents maps each read-only proxy to the table it stands for.
-	contents   map[*lua.LTable]*lua.LTable
+	proxied    map[*lua.LTable]*lua.LTable
 	stringMeta *lua.LTable // proxy of the metatable of strings
 	helpers    map[string]*lua.Upvalue
 	json       *jsonConfig
 	null       *lua.LUserData // cjson.null
-	asIs       *lua.LUserData // stands for m.answer as a script's result
+	rawReply   *lua.LUserData // stands for m.answer as a script's result
 	trampoline *lua.LFunction
 	panic      func(*lua.LState) // panicked
 	iterators  struct{ array, next *lua.LFunction }
@@ -48,14 +48,14 @@ type vm struct {
 		main   *lua.LFunction
 	}
 	host    *host // nil: it runs scripts, not functions
-	spoiled bool
+	tainted bool
 	numbers []lua.LNumber // the unused part of the current block, see number
 }
 
 type library map[string]lua.LGFunction
 
 func newVM(e *Engine) *vm {
-	m := &vm{engine: e, contents: make(map[*lua.LTable]*lua.LTable)}
+	m := &vm{engine: e, proxied: make(map[*lua.LTable]*lua.LTable)}
 	m.L = lua.NewState(lua.Options{
 		CallStackSize:    callDepth,
 		RegistrySize:     registerStart,
@@ -64,48 +64,48 @@ func newVM(e *Engine) *vm {
 		SkipOpenLibs:     true,
 	})
 	m.meter.vm = m
-	m.inside = m.L.CreateTable(0, 64)
+	m.realGlobals = m.L.CreateTable(0, 64)
 	m.openBase()
 	m.openLibraries()
 	m.openStrings()
-	m.globals = m.protect(m.inside)
-	m.inside.RawSetString("_G", m.globals)
-	m.failUnknown(m.inside)
-	m.globals.Metatable.(*lua.LTable).RawSetString(shownMeta, m.protect(m.inside.Metatable.(*lua.LTable)))
+	m.globals = m.protect(m.realGlobals)
+	m.realGlobals.RawSetString("_G", m.globals)
+	m.rejectUnknownFields(m.realGlobals)
+	m.globals.Metatable.(*lua.LTable).RawSetString(visibleMetaField, m.protect(m.realGlobals.Metatable.(*lua.LTable)))
 	m.L.Env, m.L.G.Global = m.globals, m.globals
 	m.openHelpers()
-	m.trampoline, m.panic = m.L.NewFunction(m.enter), m.panicked
+	m.trampoline, m.panic = m.L.NewFunction(m.trampolineCall), m.onLuaError
 	m.L.SetContext(&m.meter)
 	return m
 }
 
 func (m *vm) openHelpers() {
 	m.helpers = map[string]*lua.Upvalue{
-		helperConcat:    closed(m.L.NewFunction(m.concat)),
-		helperNumber:    closed(m.L.NewFunction(m.forNumber)),
-		helperKey:       closed(m.L.NewFunction(m.checkKey)),
-		helperMod:       closed(m.L.NewFunction(m.operator("mod"))),
-		helperPow:       closed(m.L.NewFunction(m.operator("pow"))),
-		helperLength:    closed(m.L.NewFunction(m.length)),
-		helperAllocated: closed(m.L.NewFunction(m.allocated)),
-		helperDo:        closed(m.L.NewFunction(m.redisDo)),
-		helperReply:     closed(m.L.NewFunction(m.redisReply)),
-		helperStop: closed(m.L.NewFunction(func(L *lua.LState) int {
+		helperConcat:      closedUpvalue(m.L.NewFunction(m.concat)),
+		helperNumber:      closedUpvalue(m.L.NewFunction(m.forNumber)),
+		helperKey:         closedUpvalue(m.L.NewFunction(m.checkKey)),
+		helperMod:         closedUpvalue(m.L.NewFunction(m.operator("mod"))),
+		helperPow:         closedUpvalue(m.L.NewFunction(m.operator("pow"))),
+		helperLength:      closedUpvalue(m.L.NewFunction(m.length)),
+		helperAllocated:   closedUpvalue(m.L.NewFunction(m.allocated)),
+		helperCallDiscard: closedUpvalue(m.L.NewFunction(m.redisCallDiscard)),
+		helperCallReturn:  closedUpvalue(m.L.NewFunction(m.redisCallReturn)),
+		helperStop: closedUpvalue(m.L.NewFunction(func(L *lua.LState) int {
 			m.activeDebugger().statement(L)
 			return 0
 		})),
 	}
 	for _, name := range directNames {
 		global, field, isField := strings.Cut(name, ".")
-		v := m.inside.RawGetString(global)
+		v := m.realGlobals.RawGetString(global)
 		if isField {
-			v = m.reading(v.(*lua.LTable)).RawGetString(field)
+			v = m.unwrap(v.(*lua.LTable)).RawGetString(field)
 		}
-		m.helpers[hidden+name] = closed(v)
+		m.helpers[hidden+name] = closedUpvalue(v)
 	}
 }
 
-func closed(v lua.LValue) *lua.Upvalue {
+func closedUpvalue(v lua.LValue) *lua.Upvalue {
 	u := &lua.Upvalue{}
 	u.Close()
 	u.SetValue(v)
@@ -114,21 +114,21 @@ func closed(v lua.LValue) *lua.Upvalue {
 
 func (m *vm) openBase() {
 	for name, fn := range m.baseFunctions() {
-		m.inside.RawSetString(name, m.L.NewFunction(fn))
+		m.realGlobals.RawSetString(name, m.L.NewFunction(fn))
 	}
 	m.iterators.array = m.L.NewFunction(m.ipairsStep)
-	m.iterators.next = m.inside.RawGetString("next").(*lua.LFunction)
-	m.inside.RawSetString("_VERSION", lua.LString("Lua 5.1"))
+	m.iterators.next = m.realGlobals.RawGetString("next").(*lua.LFunction)
+	m.realGlobals.RawSetString("_VERSION", lua.LString("Lua 5.1"))
 	m.keys, m.argv = newArgTable(m.L), newArgTable(m.L)
-	m.inside.RawSetString("KEYS", &m.keys.table)
-	m.inside.RawSetString("ARGV", &m.argv.table)
+	m.realGlobals.RawSetString("KEYS", &m.keys.table)
+	m.realGlobals.RawSetString("ARGV", &m.argv.table)
 }
 
 func (m *vm) openLibraries() {
-	m.null, m.asIs = &lua.LUserData{Metatable: lua.LNil}, &lua.LUserData{Metatable: lua.LNil}
+	m.null, m.rawReply = &lua.LUserData{Metatable: lua.LNil}, &lua.LUserData{Metatable: lua.LNil}
 	m.json = new(jsonConfig)
 	*m.json = defaultJSON()
-	open := func(name string, t *lua.LTable) { m.inside.RawSetString(name, m.protect(t)) }
+	open := func(name string, t *lua.LTable) { m.realGlobals.RawSetString(name, m.protect(t)) }
 	open("string", m.table(m.stringFunctions()))
 	open("table", m.table(m.tableFunctions()))
 	open("math", m.mathLibrary())
@@ -153,7 +153,7 @@ func (m *vm) table(functions library) *lua.LTable {
 // first. Scripts see only __index.
 func (m *vm) openStrings() {
 	real := m.L.CreateTable(0, 8)
-	strings := m.inside.RawGetString("string")
+	strings := m.realGlobals.RawGetString("string")
 	real.RawSetString("__index", strings)
 	for event := range arithmetic {
 		real.RawSetString("__"+event, m.L.NewFunction(m.operator(event)))
@@ -166,7 +166,7 @@ func (m *vm) openStrings() {
 }
 
 // shownMeta is the field of a proxy's metatable that scripts see in its place.
-const shownMeta = "shown"
+const visibleMetaField = "shown"
 
 // protect returns a table that reads as t and cannot be written.
 func (m *vm) protect(t *lua.LTable) *lua.LTable {
@@ -175,7 +175,7 @@ func (m *vm) protect(t *lua.LTable) *lua.LTable {
 	meta.RawSetString("__index", t)
 	meta.RawSetString("__newindex", m.L.NewFunction(m.refuseWrite))
 	proxy.Metatable = meta
-	m.contents[proxy] = t
+	m.proxied[proxy] = t
 	return proxy
 }
 
@@ -187,7 +187,7 @@ func (m *vm) refuseWrite(L *lua.LState) int {
 const readonlyTable = "Attempt to modify a readonly table"
 
 // failUnknown makes it an error to read a global that t does not have.
-func (m *vm) failUnknown(t *lua.LTable) {
+func (m *vm) rejectUnknownFields(t *lua.LTable) {
 	meta := m.L.CreateTable(0, 1)
 	meta.RawSetString("__index", m.L.NewFunction(m.unknownGlobal))
 	t.Metatable = meta
@@ -207,22 +207,22 @@ func (m *vm) unknownGlobal(L *lua.LState) int {
 
 // reading returns the table whose elements t has: t itself, or what it is a
 // proxy of.
-func (m *vm) reading(t *lua.LTable) *lua.LTable {
+func (m *vm) unwrap(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
 	}
-	if inner, ok := m.contents[t]; ok {
+	if inner, ok := m.proxied[t]; ok {
 		return inner
 	}
 	return t
 }
 
 // writing raises an error if t is read-only.
-func (m *vm) writing(L *lua.LState, t *lua.LTable) {
+func (m *vm) checkWritable(L *lua.LState, t *lua.LTable) {
 	if t.Metatable == lua.LNil {
 		return
 	}
-	if _, ok := m.contents[t]; ok {
+	if _, ok := m.proxied[t]; ok {
 		m.fail(L, 0, readonlyTable)
 	}
 }

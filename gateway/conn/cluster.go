@@ -199,7 +199,7 @@ func countKeysInSlot(t *saga.Tx) {
 	case in < 0 || in >= slot.Count:
 		t.Out.Error(errInvalidSlot)
 	default:
-		t.Into(slotStep(t, generic.SlotLenName, uint16(in), nil, t.Args[1]))
+		t.DoAndReply(slotStep(t, generic.SlotLenName, uint16(in), nil, t.Args[1]))
 	}
 }
 
@@ -212,7 +212,7 @@ func getKeysInSlot(t *saga.Tx) {
 	case in < 0 || in >= slot.Count || count < 0:
 		t.Out.Error(errInvalidSlotCount)
 	default:
-		t.Into(slotStep(t, generic.SlotKeysName, uint16(in), nil, t.Args[1], t.Args[2]))
+		t.DoAndReply(slotStep(t, generic.SlotKeysName, uint16(in), nil, t.Args[1], t.Args[2]))
 	}
 }
 

@@ -100,10 +100,10 @@ var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, hot
 var Programs = slices.Concat(clusterPrograms, troupePrograms, laterPrograms, []saga.Command{
 	{Spec: &infoAllSpec, Run: showInfo},
 	{Spec: &infoNodeSpec, Run: showInfo},
-	{Spec: &infoPartialSpec, Run: showInfo, Computes: true},
-	{Spec: &debuggedSpec, Run: serveDebugged, Computes: true},
-	{Spec: &debugDigestSpec, Run: debugDigest, Computes: true},
-	{Spec: &debugObjectSpec, Run: debugObject, Computes: true},
+	{Spec: &infoPartialSpec, Run: showInfo, Dynamic: true},
+	{Spec: &debuggedSpec, Run: serveDebugged, Dynamic: true},
+	{Spec: &debugDigestSpec, Run: debugDigest, Dynamic: true},
+	{Spec: &debugObjectSpec, Run: debugObject, Dynamic: true},
 })
 
 // is tells whether argument i is the word, which is given in lower case.

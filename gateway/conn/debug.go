@@ -313,13 +313,13 @@ var debugObjectSpec = command.Spec{
 
 func debugObject(t *saga.Tx) {
 	var v []reply.Value
-	reply.Elements(t.Ask(t.Find(admin.DescribeName), nil, t.Args[1]), func(e reply.Value) { v = append(v, e) })
+	reply.Elements(t.DoOne(t.Find(admin.DescribeName), nil, t.Args[1]), func(e reply.Value) { v = append(v, e) })
 	switch {
 	case len(v) == 0:
 		t.Out.Error(reply.ErrNoSuchKey)
 		return
 	case len(v) < 6:
-		t.Out.Error(saga.ErrOlder)
+		t.Out.Error(saga.ErrUnsupported)
 		return
 	}
 	t.Out.Simple(fmt.Sprintf("Value at:%#x refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",

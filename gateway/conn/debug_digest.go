@@ -62,13 +62,13 @@ func (d *digest) entries(response []byte) {
 }
 
 func digestOf(t *saga.Tx, key []byte) (d digest) {
-	kind, _ := reply.Parse(t.Ask(t.Find("type"), nil, key))
+	kind, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key))
 	each := func(f func(element []byte), name string, args ...string) {
 		words := [][]byte{nil, key}
 		for _, a := range args {
 			words = append(words, []byte(a))
 		}
-		reply.Elements(t.Ask(t.Find(name), words...), func(v reply.Value) { f(v.Bulk) })
+		reply.Elements(t.DoOne(t.Find(name), words...), func(v reply.Value) { f(v.Bulk) })
 	}
 	pairs := func() func([]byte) {
 		var pair *digest
@@ -86,7 +86,7 @@ func digestOf(t *saga.Tx, key []byte) (d digest) {
 	switch string(kind.Bulk) {
 	case "string":
 		d.mix([]byte{0, 0, 0, 0})
-		value, _ := reply.Parse(t.Ask(t.Find("get"), nil, key))
+		value, _ := reply.Parse(t.DoOne(t.Find("get"), nil, key))
 		d.mix(value.Bulk)
 	case "list":
 		d.mix([]byte{0, 0, 0, 1})
@@ -102,11 +102,11 @@ func digestOf(t *saga.Tx, key []byte) (d digest) {
 		each(pairs(), "hgetall")
 	case "stream":
 		d.mix([]byte{0, 0, 0, 6})
-		d.entries(t.Ask(t.Find("xrange"), nil, key, []byte("-"), []byte("+")))
+		d.entries(t.DoOne(t.Find("xrange"), nil, key, []byte("-"), []byte("+")))
 	default:
 		return d
 	}
-	if ttl, _ := reply.Parse(t.Ask(t.Find("pttl"), nil, key)); ttl.Int >= 0 {
+	if ttl, _ := reply.Parse(t.DoOne(t.Find("pttl"), nil, key)); ttl.Int >= 0 {
 		d.add([]byte("!!expire!!"))
 	}
 	return d

@@ -126,12 +126,12 @@ func writeTexts(w *reply.Writer, texts ...string) {
 
 // functionStats shows the function that has run for the longest time, on any node that answers.
 func functionStats(s *session.Session, r *session.LocalCall) {
-	if busy := s.Server.Env.Running.BusyWith(); busy == saga.EvalScript {
-		r.Out.Error(busy.Busy())
+	if busy := s.Server.Env.ScriptTracker.BusyWith(); busy == saga.EvalScript {
+		r.Out.Error(busy.BusyError())
 		return
 	}
 	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		call, millis := s.Server.Env.Running.Function()
+		call, millis := s.Server.Env.ScriptTracker.Function()
 		for _, t := range a {
 			if other, longer := readFunctionCall(t.Reply); other != nil && longer >= millis {
 				call, millis = other, longer
@@ -168,7 +168,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 
 // functionStatsHere replies with the milliseconds, the name and the words of this node's oldest call, or with an empty array.
 func functionStatsHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	call, millis := srv.Env.Running.Function()
+	call, millis := srv.Env.ScriptTracker.Function()
 	if call == nil {
 		w.Array(0)
 		return

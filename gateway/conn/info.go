@@ -227,7 +227,7 @@ func showInfo(t *saga.Tx) {
 		lost = lostShards(w.srv)
 	}
 	w.lost = len(lost)
-	if shards := t.Held(); shards != nil {
+	if shards := t.LockedShards(); shards != nil {
 		for _, h := range shards {
 			w.all.AddEngine(h.Engine)
 		}
@@ -251,7 +251,7 @@ func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
 	ask := t.Find(admin.StatsName)
 	var steps []saga.Step
 	for i := range t.Shards() {
-		if !lost[i] && t.Concerns(i) {
+		if !lost[i] && t.IncludesShard(i) {
 			steps = append(steps, saga.Step{Cmd: ask, Args: t.Args[:1], Shard: i})
 		}
 	}

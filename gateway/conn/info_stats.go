@@ -203,7 +203,7 @@ func replicationStats(srv *session.Server) (s session.ReplicationStats) {
 
 // turnedAway is what the ports for gossip and control messages have not let in, if the
 // node has such.
-func turnedAway(srv *session.Server) (t cluster.TurnedAway) {
+func turnedAway(srv *session.Server) (t cluster.RejectionStats) {
 	if c, ok := srv.Cluster.(session.Refusals); ok {
 		t = c.TurnedAway()
 	}

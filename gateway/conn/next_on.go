@@ -35,7 +35,7 @@ var (
 // nextMset sets one key after the other.
 func nextMset(t *saga.Tx) {
 	for i := 1; i+1 < len(t.Args); i += 2 {
-		t.Ask(t.Find("nextset"), t.Args[0], t.Args[i], t.Args[i+1])
+		t.DoOne(t.Find("nextset"), t.Args[0], t.Args[i], t.Args[i+1])
 	}
 	t.Out.OK()
 }

@@ -192,7 +192,7 @@ const (
 )
 
 // durability parses what WAITAOF waits for, or writes the error.
-func durability(r *session.LocalCall) (wanted marks.Durable, ok bool) {
+func durability(r *session.LocalCall) (wanted marks.Durability, ok bool) {
 	local, isLocal := num.ParseInt(r.Args[1])
 	numReplicas, replicasOK := num.ParseInt(r.Args[2])
 	switch {
@@ -203,7 +203,7 @@ func durability(r *session.LocalCall) (wanted marks.Durable, ok bool) {
 	case !replicasOK || numReplicas < 0:
 		r.Out.Error(errNumReplicas)
 	default:
-		return marks.Durable{Primaries: local == 1, Replicas: int(min(numReplicas, directory.MaxReplicationFactor))}, true
+		return marks.Durability{Primaries: local == 1, Replicas: int(min(numReplicas, directory.MaxReplicationFactor))}, true
 	}
 	return wanted, false
 }
@@ -223,8 +223,8 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoAOF)
 		return
 	}
-	var is marks.Durable
-	look := func() (marks.Durable, bool) { return is, wanted == is }
+	var is marks.Durability
+	look := func() (marks.Durability, bool) { return is, wanted == is }
 	if c, ok := s.Server.Cluster.(session.Flushing); ok {
 		look = c.Flusher().Watch(wanted)
 	}

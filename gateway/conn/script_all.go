@@ -185,7 +185,7 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 // scriptLoadHere keeps a script that another node has compiled. This node compiles it when it first runs it.
 func scriptLoadHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 	scripts := srv.Env.Scripts
-	scripts.Share(args[2], scripts.Generation(), true)
+	scripts.AddFromPeer(args[2], scripts.Generation(), true)
 	w.OK()
 }
 

@@ -101,14 +101,14 @@ var errDebuggerGone = errors.New("ERR the client has gone")
 func (d *debugger) run(eval *saga.Call) {
 	c, out := &d.calls, eval.Out
 	c.req = script.Request{Body: eval.Args[1], Caller: c, Kill: &d.gone}
-	if why := saga.Complete(&c.req, eval.Cmd, eval.Args); why != "" {
+	if why := saga.ParseScriptArgs(&c.req, eval.Cmd, eval.Args); why != "" {
 		out.Error(why)
 	} else if err := c.end(c.env.Scripts.Debug(&c.req, d, &c.log, out)); err != nil {
 		out.Buf = out.Buf[:0]
 		out.Error(reply.Error(err.Error()))
 	}
 	if d.turn.done != nil {
-		d.turn.done(debugReply{append(c.log.Take(), "<endsession>"), out})
+		d.turn.done(debugReply{append(c.log.Drain(), "<endsession>"), out})
 	}
 }
 

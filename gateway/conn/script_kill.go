@@ -21,7 +21,7 @@ func (k killer) run(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	r.AskNodes(s, others, [][]byte{killSlow}, func(r *session.LocalCall, a session.Answers) {
-		mine := s.Server.Env.Running.KillSlow(k.kind)
+		mine := s.Server.Env.ScriptTracker.KillSlow(k.kind)
 		running, slow, ended, oldest, at := mine.Running, mine.Slow, mine.Killed, mine.Oldest, directory.MemberNumber(0)
 		for _, t := range a {
 			there := readKilling(t.Reply)
@@ -52,14 +52,14 @@ func (k killer) run(s *session.Session, r *session.LocalCall) {
 
 // alone ends scripts of this node.
 func (k killer) alone(s *session.Session, r *session.LocalCall) {
-	running, killed := s.Server.Env.Running.Kill(k.kind)
+	running, killed := s.Server.Env.ScriptTracker.Kill(k.kind)
 	k.answer(s, r, running, killed)
 }
 
 func (k killer) answer(s *session.Session, r *session.LocalCall, running, killed int) {
-	switch busy := s.Server.Env.Running.BusyWith(); {
+	switch busy := s.Server.Env.ScriptTracker.BusyWith(); {
 	case running == 0 && busy != saga.NoScript && busy != k.kind:
-		r.Out.Error(busy.Busy())
+		r.Out.Error(busy.BusyError())
 	case running == 0:
 		r.Out.Error(errScriptNotBusy)
 	case killed == 0:
@@ -89,9 +89,9 @@ func readKilling(b []byte) (k killing) {
 func (k killer) here(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var found killing
 	if len(args) == 1 && sameWord(args[0], string(killOldest)) {
-		found.running, found.killed = srv.Env.Running.Kill(k.kind)
+		found.running, found.killed = srv.Env.ScriptTracker.Kill(k.kind)
 	} else {
-		mine := srv.Env.Running.KillSlow(k.kind)
+		mine := srv.Env.ScriptTracker.KillSlow(k.kind)
 		found = killing{mine.Running, mine.Slow, mine.Killed, mine.Oldest}
 	}
 	w.Array(4)

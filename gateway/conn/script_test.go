@@ -154,9 +154,9 @@ func TestStopEndsScripts(t *testing.T) {
 	g := node(t)
 	c, other := dial(t, g), dial(t, g)
 	other.writeForEver(c)
-	g.Node.Env.Running.End()
+	g.Node.Env.ScriptTracker.KillAll()
 	c.killed()
-	if n, _ := g.Node.Env.Running.Kill(saga.EvalScript); n != 0 {
+	if n, _ := g.Node.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
 		t.Errorf("%d scripts run on", n)
 	}
 }

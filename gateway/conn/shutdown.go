@@ -63,8 +63,8 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 	case abort:
 		abortShutdown(s)
-	case !o.NoSave && s.Server.Env.Running.Busy():
-		r.Out.Error(s.Server.Env.Running.BusyWith().Busy())
+	case !o.NoSave && s.Server.Env.ScriptTracker.Busy():
+		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
 	default:
 		answer := s.Postpone()
 		s.Server.Shutdown.Begin(o, func(why reply.Error) {

@@ -159,7 +159,7 @@ func unreached(srv *session.Server) map[int]int64 {
 	d, all := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.PeerNet != nil {
-			if ms := srv.PeerNet.Unreached(m.Number); ms > 0 {
+			if ms := srv.PeerNet.UnreachableMillis(m.Number); ms > 0 {
 				all[int(m.Number)] = ms
 			}
 		}

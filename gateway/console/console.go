@@ -153,8 +153,8 @@ func (c *Console) ready(w http.ResponseWriter, _ *http.Request) {
 	switch why := srv.Loading(); {
 	case why != "":
 		http.Error(w, string(why), http.StatusServiceUnavailable)
-	case srv.Stall().What != "":
-		http.Error(w, srv.Stall().What, http.StatusServiceUnavailable)
+	case srv.Stall().Description != "":
+		http.Error(w, srv.Stall().Description, http.StatusServiceUnavailable)
 	case srv.Fenced():
 		http.Error(w, "this node has lost touch with most of the cluster", http.StatusServiceUnavailable)
 	default:

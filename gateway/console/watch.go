@@ -215,7 +215,7 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	}
 	st := session.StatusOf(&d)
 	if self := st.Node(d.Self); self != nil {
-		self.Stall = w.srv.Stall().What
+		self.Stall = w.srv.Stall().Description
 	}
 	return st
 }

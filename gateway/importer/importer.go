@@ -148,7 +148,7 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 func (im *Importer) follow(u *url.URL, client string) error {
 	d := im.Server.Env.Topology.Load()
 	if d.MixedVersions && slices.ContainsFunc(im.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
-		return saga.ErrOlder
+		return saga.ErrUnsupported
 	}
 	m := session.Master{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: client}
 	if u != nil {

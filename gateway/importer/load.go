@@ -23,7 +23,7 @@ const (
 )
 
 // Programs are the commands of this package that run as sagas.
-var Programs = []saga.Command{{Spec: &bringSpec, Run: bring, Computes: true}}
+var Programs = []saga.Command{{Spec: &bringSpec, Run: bring, Dynamic: true}}
 
 // ~bring <shard> <operations> gives a shard keys of a snapshot. As a saga it finds the shard wherever that is, and the keys reach
 // the log and the copies as any change does.
@@ -34,7 +34,7 @@ var bringSpec = command.Spec{
 
 func bring(t *saga.Tx) {
 	index, _ := num.ParseInt(t.Args[1])
-	t.Into([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
+	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
 }
 
 // rdbOptions returns how snapshots are read for this cluster.

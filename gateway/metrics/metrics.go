@@ -176,7 +176,7 @@ func (c *collector) cluster(s sink) {
 		s.put(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0
-	if c.srv.Stall().What != "" {
+	if c.srv.Stall().Description != "" {
 		stalled = 1
 	}
 	s.put(gauge, "troupe_stalled", "1: an event loop or shard of this node makes no progress", stalled)

@@ -327,7 +327,7 @@ func (p *Partners) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all boo
 	d := p.o.Topology.Load()
 	for _, c := range (keeper{p}).counted(d) {
 		c.mu.Lock()
-		for c.position < at.Of(c.of.IncarnationID).Position {
+		for c.position < at.PositionOf(c.of.IncarnationID).Position {
 			c.mu.Unlock()
 			if c.endedFor(0) || !sleep(ctx, time.Millisecond) {
 				return false, errors.Join(errClosed, ctx.Err())

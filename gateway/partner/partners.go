@@ -187,7 +187,7 @@ func (p *Partners) choose(d *directory.Topology) {
 		m := d.Member(at.Member)
 		stays, known := wanted[at]
 		over := m == nil || m.IncarnationID != at.IncarnationID || m.State == directory.Down || one.guest && (stays || !known)
-		if over || !known && placement.Dispensable(d, m, ready) {
+		if over || !known && placement.CanDropReplica(d, m, ready) {
 			one.cancel()
 		}
 		one.stir()

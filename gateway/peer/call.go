@@ -65,8 +65,8 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 		if p := recover(); p != nil {
 			s.net.recovered(p)
 			why := reply.ErrInternal
-			if s.loop.runner != nil && s.loop.runner.Undone() {
-				why = saga.ErrUndone
+			if s.loop.runner != nil && s.loop.runner.RolledBack() {
+				why = saga.ErrRolledBack
 			}
 			s.conn.W.Buf = s.conn.W.Buf[:body]
 			s.conn.W.Error(why)
@@ -76,7 +76,7 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 	if c := &s.called; c.note == nil && s.net.Called != nil {
 		c.note = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.Called(c.list, calls) }
 	}
-	rules := saga.Rules{Gate: s.net.Gate, Ran: s.called.note}
+	rules := saga.Policy{Admit: s.net.Gate, OnScriptCalls: s.called.note}
 	if r.User != nil {
 		if rules.User = s.net.User(string(r.User)); rules.User == nil {
 			return false
@@ -86,7 +86,7 @@ func (s *serving) inline(r *wire.Request, body int) (done bool) {
 		s.loop.runner = s.net.env.NewRunner()
 	}
 	return s.loop.runner.Inline(&saga.Call{
-		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Rules: rules,
+		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Policy: rules,
 		Client: r.Client, Allowance: r.Limits,
 	})
 }

@@ -228,7 +228,7 @@ func (n *node) follow(d *directory.Topology, self directory.MemberNumber) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
-	n.node.Follow(&mine)
+	n.node.ApplyTopology(&mine)
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
 		h.Send(shard.Func(func(*engine.Engine) { close(done) }))

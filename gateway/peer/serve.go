@@ -227,7 +227,7 @@ func (s *serving) command(f *frame) error {
 	w.Buf, start = begin(w.Buf, kindReply, f.id)
 	body := len(w.Buf)
 	s.run = r.ToEngine(w, s.now)
-	s.run.MaxElements = s.net.env.Slices.Most
+	s.run.MaxElements = s.net.env.Slices.MaxInline
 	switch ok := h.Mailbox.Invoke(&s.run); {
 	case !ok:
 		s.unlockShard()

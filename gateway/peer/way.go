@@ -25,7 +25,7 @@ type reach struct {
 func (r *reach) Suspected(number directory.MemberNumber) bool { return r.suspected[number].Load() }
 
 // Unreached returns for how many milliseconds there has been no way to a peer that is not down, 0 if there is one.
-func (r *reach) Unreached(number directory.MemberNumber) int64 {
+func (r *reach) UnreachableMillis(number directory.MemberNumber) int64 {
 	if since := r.lost[number].Load(); since != nil {
 		return time.Since(*since).Milliseconds()
 	}

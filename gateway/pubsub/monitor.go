@@ -41,7 +41,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not answer a second time
 	case slices.ContainsFunc(s.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
-		r.Out.Error(saga.ErrOlder)
+		r.Out.Error(saga.ErrUnsupported)
 	default:
 		h.subscribe(s, commands, nil)
 		r.Out.OK()

@@ -172,7 +172,7 @@ func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
 	}
 	var unreachable session.Answers
 	for _, n := range s.Server.Others() {
-		if peers := s.Server.PeerNet; peers.Suspected(n) || peers.Unreached(n) >= confirmTimeout.Milliseconds() {
+		if peers := s.Server.PeerNet; peers.Suspected(n) || peers.UnreachableMillis(n) >= confirmTimeout.Milliseconds() {
 			unreachable = append(unreachable, session.Told{From: n})
 		}
 	}

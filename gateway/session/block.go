@@ -42,7 +42,7 @@ func (s *Session) block(from int64, call *saga.Call, why *saga.Blocked) {
 	w := why.Waiter
 	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
 	w.Done = func(out []byte) { b.answer(append([]byte(nil), out...)) }
-	why.Anew = func() { rerun([]*blocking{b}) }
+	why.Retry = func() { rerun([]*blocking{b}) }
 	b.keep(call)
 	if why.Resume || b.remote(d) {
 		handed := uint64(0)
@@ -79,11 +79,11 @@ func (b *blocking) remote(d *directory.Topology) bool {
 
 // keep prepares the call to run again as a saga of its own. If it blocks again, the client's wait goes on.
 func (b *blocking) keep(call *saga.Call) {
-	own := call.Own()
+	own := call.Clone()
 	if b.why.Args != nil {
 		own.Args = b.why.Args
 	}
-	own.Post, own.Waited = b.s.posts.always, true
+	own.Post, own.Resumed = b.s.posts.always, true
 	own.Block = func(again *saga.Blocked) {
 		b.over()
 		b.s.block(b.from, own, again)

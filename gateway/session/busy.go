@@ -32,7 +32,7 @@ func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 3 {
 		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= directory.MaxMembers {
 			kind, _ := num.ParseInt(args[2])
-			srv.Env.Running.Elsewhere(directory.MemberNumber(node), saga.ScriptKind(kind))
+			srv.Env.ScriptTracker.SetPeerBusy(directory.MemberNumber(node), saga.ScriptKind(kind))
 		}
 	}
 	w.OK()

@@ -67,7 +67,7 @@ type Recoverer interface {
 
 // Refusals is what a Cluster implements that counts what its ports have refused. Server.Streams counts
 // for the streams' port.
-type Refusals interface{ TurnedAway() cluster.TurnedAway }
+type Refusals interface{ TurnedAway() cluster.RejectionStats }
 
 // CatalogLog is implemented by a Cluster whose catalog has a Raft log.
 type CatalogLog interface {

@@ -26,7 +26,7 @@ const (
 // debugged gives a command to the session's debugger, and tells whether it was for that. info and err are what resolve has said.
 func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.Error) bool {
 	if !s.Debugger.Begun() {
-		if err != "" || !saga.Evaluates(info) {
+		if err != "" || !saga.IsEval(info) {
 			return false
 		}
 		switch s.last = info; {
@@ -54,7 +54,7 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 			done()
 			return
 		}
-		call.Now, call.Client, call.Node, call.Rules = time.Now().UnixMilli(), of.Client, of.Node, of.Rules
+		call.Now, call.Client, call.NodeScope, call.Policy = time.Now().UnixMilli(), of.Client, of.NodeScope, of.Policy
 		call.Local, call.Post = s, s.posts.always
 		s.Server.Sagas.Submit(nil, call, done)
 	}

@@ -56,7 +56,7 @@ func (f *inflight) resendCall(r *retry) {
 // these are the keys that it probably reads.
 func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.MemberNumber, in uint16) {
 	env := w.srv.Env
-	if in, ok := env.Begins(call); ok {
+	if in, ok := env.StartSlot(call); ok {
 		return env.Shards[env.Slots.Shard(in)].RemotePrimary(), in
 	}
 	if call.Cmd.Route != command.RouteSaga {

@@ -24,7 +24,7 @@ type router struct {
 
 // dispatch runs a command by its route.
 func (r *router) dispatch(info *command.Info, args [][]byte) {
-	info = r.s.Server.Env.OnOneKey(info, len(args))
+	info = r.s.Server.Env.SingleKeyCommand(info, len(args))
 	switch info.Route {
 	case command.RouteSingle:
 		r.single(info, args)
@@ -67,7 +67,7 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	req := &s.w.req
 	*req = engine.Request{
 		Cmd: info, DB: s.DB, Slot: in, Key: key, Args: args, Out: out, Now: s.w.clock(),
-		Client: client, MaxElements: env.Slices.Most,
+		Client: client, MaxElements: env.Slices.MaxInline,
 	}
 	if d := s.inflight.topo; d != nil {
 		req.Epoch = d.Assignments[h.Index].Epoch
@@ -147,14 +147,14 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 		return
 	}
 	s.FlushStats() // the call may be INFO's
-	own := call.Own()
+	own := call.Clone()
 	own.Post = s.posts.always
 	if call.Block != nil {
 		own.Block = func(why *saga.Blocked) { s.block(own.Now, own, why) }
 	}
 	s.Conn.Pause()
 	var loop coordinator.Driver
-	if call.Block != nil && s.w.loop != nil && s.Server.Env.Hurries(call) {
+	if call.Block != nil && s.w.loop != nil && s.Server.Env.LoopSafe(call) {
 		loop = (*driver)(&s.inflight)
 	}
 	s.Server.Sagas.Submit(loop, own, func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) })
@@ -171,10 +171,10 @@ func (r *router) prepare(call *saga.Call, out *reply.Writer) {
 		call.Allowance = engine.Unlimited
 	}
 	if s.Port.Cluster {
-		call.Node = s.Server.Env.Topology.Load()
+		call.NodeScope = s.Server.Env.Topology.Load()
 	}
 	if s.input.settings.scarce() {
-		call.Gate = s.scriptCheck()
+		call.Admit = s.scriptCheck()
 	}
 }
 
@@ -216,8 +216,8 @@ func (r *router) inline(call *saga.Call) (done bool) {
 		if p := recover(); p != nil {
 			w.srv.Recovered(p)
 			why := reply.ErrInternal
-			if w.runner != nil && w.runner.Undone() {
-				why = saga.ErrUndone
+			if w.runner != nil && w.runner.RolledBack() {
+				why = saga.ErrRolledBack
 			}
 			r.failedIn(call.Out, start, why)
 			done = true
@@ -239,7 +239,7 @@ func (r *router) local(info *command.Info, args [][]byte) {
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
 	r.unlockShard()
 	if s.Server.unknownElsewhere(info) {
-		c.Out.Error(saga.ErrOlder)
+		c.Out.Error(saga.ErrUnsupported)
 		return
 	}
 	if info.Flags&actsOnConnection != 0 {
@@ -307,7 +307,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 		return
 	}
 	if s.Server.unknownElsewhere(cmd) {
-		out.Error(saga.ErrOlder)
+		out.Error(saga.ErrUnsupported)
 		return
 	}
 	r := &LocalCall{Cmd: cmd, Args: args, Out: out, Tx: t, DB: db}

@@ -43,7 +43,7 @@ func (a *alarm) set() {
 // if the call would keep the loop too long, or may block its client.
 func (f *inflight) drive(call *saga.Call) bool {
 	w := f.s.w
-	if w.loop == nil || call.Cmd.Flags&command.Blocking != 0 || !w.srv.Env.Hurries(call) {
+	if w.loop == nil || call.Cmd.Flags&command.Blocking != 0 || !w.srv.Env.LoopSafe(call) {
 		return false
 	}
 	ticket := f.begin(call.Cmd)
@@ -55,7 +55,7 @@ func (f *inflight) drive(call *saga.Call) bool {
 		return true
 	case f.isKeyspaceRead(call.Cmd, call.Args):
 		f.looks++
-	case call.Cmd.Route == command.RouteSaga && len(call.Queue) == 0 && !w.srv.Env.Computes(call):
+	case call.Cmd.Route == command.RouteSaga && len(call.Queue) == 0 && !w.srv.Env.IsDynamic(call):
 		f.sagas++
 		for _, k := range w.keysOf(call.Cmd, call.Args) {
 			f.keys.add(call.Args[k.Pos])
@@ -90,7 +90,7 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 // follows tells whether the call can run behind the client's last one, which uses the same keys: see coordinator.Grouper.
 func (f *inflight) canChain(call *saga.Call) bool {
 	w := f.s.w
-	return w.batcher != nil && w.batcher.Follows((*driver)(f), call)
+	return w.batcher != nil && w.batcher.CanAddOrdered((*driver)(f), call)
 }
 
 // follow makes a call that follows run.
@@ -101,7 +101,7 @@ func (f *inflight) chain(call *saga.Call) bool {
 	ticket := f.begin(call.Cmd)
 	f.s.w.driving++
 	f.sagas++
-	f.s.w.batcher.Join((*driver)(f), ticket, call)
+	f.s.w.batcher.AddOrdered((*driver)(f), ticket, call)
 	return true
 }
 
@@ -126,4 +126,4 @@ func (d *driver) Done(ticket uint64, out []byte) {
 }
 
 // On implements coordinator.Driver.
-func (d *driver) On(loop any) bool { l, ok := loop.(*peer.Loop); return ok && l == d.s.w.loop }
+func (d *driver) IsLoop(loop any) bool { l, ok := loop.(*peer.Loop); return ok && l == d.s.w.loop }

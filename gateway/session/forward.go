@@ -245,10 +245,10 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 		}
 		return errNodeDown, false
 	case f.topo.LacksCommand(assigned.Primary, r.cmd.Number):
-		return saga.ErrOlder, false
-	case srv.Env.Running.Busy() && r.cmd.Flags&command.AllowBusy == 0:
-		return srv.Env.Running.BusyWith().Busy(), false
-	case remote && srv.PeerNet.Unreached(assigned.Primary) >= routeTimeout.Milliseconds(): // it is up, and only the way to it is cut
+		return saga.ErrUnsupported, false
+	case srv.Env.ScriptTracker.Busy() && r.cmd.Flags&command.AllowBusy == 0:
+		return srv.Env.ScriptTracker.BusyWith().BusyError(), false
+	case remote && srv.PeerNet.UnreachableMillis(assigned.Primary) >= routeTimeout.Milliseconds(): // it is up, and only the way to it is cut
 		return errNodeBusy, false
 	case remote:
 		return "", f.request(assigned, &r.keyCommand, r.ticket)

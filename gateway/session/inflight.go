@@ -130,11 +130,11 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 	if f.looks > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
 		return f.looks == r.len() && f.isKeyspaceRead(info, args)
 	}
-	switch info = s.Server.Env.OnOneKey(info, len(args)); info.Route {
+	switch info = s.Server.Env.SingleKeyCommand(info, len(args)); info.Route {
 	case command.RouteSingle:
 		return f.sagas == 0 || !f.keys.has(args[info.KeyPos])
 	case command.RouteSaga:
-		if info.Flags&command.Blocking != 0 || s.w.crowded(info) || s.Server.Env.Computes(&saga.Call{Cmd: info, Args: args}) {
+		if info.Flags&command.Blocking != 0 || s.w.crowded(info) || s.Server.Env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
 			return false
 		}
 		keys := s.w.keysOf(info, args)

@@ -288,13 +288,13 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 // WatchScripts looks for scripts that have run for longer than busy-reply-threshold: most commands are
 // refused until they end. It is called a few times a second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
-	for _, slow := range srv.Env.Running.Tick(now, srv.Limits.Load().BusyMillis) {
-		slog.Warn("slow script: "+slow.Kind.Killer()+" ends it", "client", slow.Client, "millis", slow.Millis)
+	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Limits.Load().BusyMillis) {
+		slog.Warn("slow script: "+slow.Kind.KillCommand()+" ends it", "client", slow.Client, "millis", slow.Millis)
 	}
-	if busy, tell := srv.Env.Running.News(); tell {
+	if busy, tell := srv.Env.ScriptTracker.Announcement(); tell {
 		srv.broadcastBusy(busy)
 	}
-	if srv.Env.Running.Busy() {
+	if srv.Env.ScriptTracker.Busy() {
 		srv.EachShard((*engine.Engine).RejectWaiters) // who waits for its keys hears of it
 	}
 }

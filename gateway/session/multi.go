@@ -121,7 +121,7 @@ func exec(s *Session, r *LocalCall) {
 	watches, db := t.watches, s.DB
 	t.watches = nil
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, Selected: t.selected}
+	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, OnSelect: t.selected}
 	later := t.postpone(q.commands)
 	t.expect(q.commands)
 	if len(watches) == 0 && len(later) == 0 {

@@ -95,7 +95,7 @@ func (a *prefetched) add(env *saga.Env, db int, args [][]byte) bool {
 	if info == nil {
 		return false
 	}
-	if info = env.OnOneKey(info, len(args)); info.Route != command.RouteSingle || len(args) <= info.KeyPos {
+	if info = env.SingleKeyCommand(info, len(args)); info.Route != command.RouteSingle || len(args) <= info.KeyPos {
 		return false
 	}
 	key := args[info.KeyPos]

@@ -174,8 +174,8 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, errSubscribed(info.FullName)
 	case s.Server.loading.why.Load() != nil && awaits(info):
 		return info, s.Server.Loading()
-	case s.Server.Env.Running.Busy() && info.Flags&command.AllowBusy == 0:
-		return info, s.Server.Env.Running.BusyWith().Busy()
+	case s.Server.Env.ScriptTracker.Busy() && info.Flags&command.AllowBusy == 0:
+		return info, s.Server.Env.ScriptTracker.BusyWith().BusyError()
 	case s.input.settings.scarce():
 		return info, s.checkRestrictions(info, args)
 	}

@@ -75,7 +75,7 @@ func (srv *Server) KnowsScript(sha []byte) bool {
 	}
 	generation := srv.Env.Scripts.Generation()
 	body, ok := lib.Script(strings.ToLower(string(sha)))
-	return ok && srv.Env.Scripts.Share([]byte(body), generation, true)
+	return ok && srv.Env.Scripts.AddFromPeer([]byte(body), generation, true)
 }
 
 // KnowsCall tells whether this node has the script of a call that another node has sent, if it is a
@@ -104,7 +104,7 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 					continue
 				}
 				if v, _ := reply.Parse(a[i].Reply); found(v) {
-					srv.Env.Scripts.Share(v.Bulk, generation, false)
+					srv.Env.Scripts.AddFromPeer(v.Bulk, generation, false)
 					break
 				}
 			}

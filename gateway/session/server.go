@@ -292,11 +292,11 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	srv.Calls.prepare(env.Table)
 	srv.SetPorts(0, 0, false)
 	srv.lease.Store(math.MaxInt64)
-	env.Ran = func(calls []saga.ScriptCall) {
+	env.OnScriptCalls = func(calls []saga.ScriptCall) {
 		srv.countScriptCalls(calls)
 		srv.monitorScriptCalls(calls)
 	}
-	env.Denied = deniedInScript
+	env.OnDenied = deniedInScript
 	bySpec := map[*command.Spec]Command{}
 	for _, c := range commands {
 		bySpec[c.Spec] = c
@@ -378,21 +378,21 @@ func (srv *Server) EndIteration(w any) (mayYield bool) {
 
 // Answer implements netloop.Gatherer.
 func (w *worker) Answer() (sends bool) {
-	return w.loop != nil && (w.loop.Emit() || w.batcher != nil && w.batcher.Waits())
+	return w.loop != nil && (w.loop.Emit() || w.batcher != nil && w.batcher.Pending())
 }
 
 // begin starts the sagas of calls that were grouped.
 func (w *worker) begin() {
 	w.sizes.begin()
-	if w.batcher == nil || !w.batcher.Waits() {
+	if w.batcher == nil || !w.batcher.Pending() {
 		return
 	}
 	if now := w.clock(); w.fenced {
-		w.batcher.Refuse(errFenced)
+		w.batcher.Reject(errFenced)
 	} else {
-		w.batcher.Begin(now)
+		w.batcher.StartReady(now)
 	}
-	if w.batcher.Waits() {
+	if w.batcher.Pending() {
 		w.alarm.set()
 	}
 }
@@ -429,7 +429,7 @@ func (w *worker) clock() int64 {
 func (srv *Server) Serve(until time.Duration) {
 	lapsed := srv.Fenced()
 	if lapsed {
-		srv.Env.Pulse.Lapsed()
+		srv.Env.Liveness.LeaseRegained()
 	}
 	if srv.lease.Store(int64(until)); lapsed && srv.Stats.Blocked.Load() > 0 {
 		waitAnew(srv.blocked(), func(b *blocking) *stand { return &b.stands[0] }) // others may have given them up

@@ -149,7 +149,7 @@ func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
 	if f.isSize(cmd) {
 		return true
 	}
-	_, begins := f.s.Server.Env.Begins(&saga.Call{Cmd: cmd, Args: args})
+	_, begins := f.s.Server.Env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
 	return begins && !f.s.Port.Cluster
 }
 

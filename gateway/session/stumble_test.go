@@ -19,7 +19,7 @@ import (
 
 const (
 	internal = "-" + string(reply.ErrInternal)
-	undone   = "-" + string(saga.ErrUndone)
+	undone   = "-" + string(saga.ErrRolledBack)
 )
 
 // tripwire makes a shard panic when a key of it expires.

@@ -45,7 +45,7 @@ func New() *Tracker {
 // Attach joins the tracker to its node, once, before there are clients.
 func (t *Tracker) Attach(srv *session.Server) {
 	t.server, srv.Copies = srv, t
-	srv.Env.Emptied = t.ForgetAll
+	srv.Env.InvalidateAll = t.ForgetAll
 	srv.PeerNet.Listen(topicCopies, t.receive)
 }
 

@@ -52,7 +52,7 @@ func (f *function) arithmetic(e *ast.ArithmeticOpExpr, to int) {
 		f.helperOperation(e, to)
 		return
 	}
-	checked, product := f.mayBeNegativeZero(e, lookDepth), op == lua.OP_MUL || op == lua.OP_DIV
+	checked, product := f.mayBeNegativeZero(e, maxAnalysisDepth), op == lua.OP_MUL || op == lua.OP_DIV
 	if checked && product && f.free == to && to < maxRegisters/2 {
 		f.reserve(1) // The result must not overwrite an operand, and there is room to avoid a move.
 	}
@@ -119,7 +119,7 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, to int) {
 }
 
 // lookDepth is how many levels of operands mayBeNegativeZero examines. The limit keeps compilation linear.
-const lookDepth = 3
+const maxAnalysisDepth = 3
 
 // mayBeNegativeZero returns false only if e can be proved not to need a slow path.
 func (f *function) mayBeNegativeZero(e ast.Expr, depth int) bool {

@@ -57,19 +57,19 @@ func (l *lexer) span(i int, in func(byte) bool) int {
 	return i
 }
 
-func (l *lexer) take(n int) (text string) {
+func (l *lexer) consume(n int) (text string) {
 	text, l.rest = l.rest[:n], l.rest[n:]
 	return text
 }
 
 // char takes a byte. A line break of any kind is one '\n'.
 func (l *lexer) char() byte {
-	c := l.take(1)[0]
+	c := l.consume(1)[0]
 	if !isNewline(c) {
 		return c
 	}
 	if isNewline(l.at(0)) && l.at(0) != c {
-		l.take(1)
+		l.consume(1)
 	}
 	l.line++
 	return '\n'
@@ -86,7 +86,7 @@ func (l *lexer) next() {
 	case l.rest == "":
 		l.kind, l.text = eof, eof
 	case isLetter(c):
-		if l.kind, l.text = name, l.take(l.span(0, inName)); slices.Contains(keywords, l.text) {
+		if l.kind, l.text = name, l.consume(l.span(0, inName)); slices.Contains(keywords, l.text) {
 			l.kind = l.text
 		}
 	case isDigit(c), c == '.' && isDigit(l.at(1)):
@@ -112,10 +112,10 @@ func (l *lexer) skip() {
 		case c != '-' || l.at(1) != '-':
 			return
 		default:
-			if l.take(2); l.bracket() > 0 {
+			if l.consume(2); l.bracket() > 0 {
 				l.long("comment")
 			} else {
-				l.take(l.span(0, func(c byte) bool { return !isNewline(c) }))
+				l.consume(l.span(0, func(c byte) bool { return !isNewline(c) }))
 			}
 		}
 	}
@@ -124,10 +124,10 @@ func (l *lexer) skip() {
 func (l *lexer) symbol() string {
 	for _, s := range [...]string{"...", "..", "==", "~=", "<=", ">="} {
 		if strings.HasPrefix(l.rest, s) {
-			return l.take(len(s))
+			return l.consume(len(s))
 		}
 	}
-	switch s := l.take(1); {
+	switch s := l.consume(1); {
 	case s[0] == 0:
 		return ""
 	case s[0] < ' ', s[0] == 0x7f:
@@ -142,7 +142,7 @@ func (l *lexer) number() string {
 	if l.at(i)|0x20 == 'e' && (l.at(i+1) == '+' || l.at(i+1) == '-') {
 		i += 2
 	}
-	text := l.take(l.span(i, inName))
+	text := l.consume(l.span(i, inName))
 	inGo := strings.ToLower(text)
 	if strings.HasPrefix(inGo, "0x") && !strings.Contains(inGo, "p") {
 		inGo += "p0"
@@ -167,13 +167,13 @@ func (l *lexer) quoted() string {
 		case c != '\\':
 			text = append(text, l.char())
 		case isDigit(l.at(1)):
-			n, _ := strconv.Atoi(l.take(min(l.span(1, isDigit), len(`\255`)))[1:])
+			n, _ := strconv.Atoi(l.consume(min(l.span(1, isDigit), len(`\255`)))[1:])
 			if n > 0xff {
 				l.fail("escape sequence too large", string(text))
 			}
 			text = append(text, byte(n))
 		default:
-			l.take(1)
+			l.consume(1)
 			c = l.char()
 			if i := strings.IndexByte("abfnrtv", c); i >= 0 {
 				c = "\a\b\f\n\r\t\v"[i]
@@ -196,7 +196,7 @@ func (l *lexer) bracket() int {
 
 // long returns a long string or comment with its brackets.
 func (l *lexer) long(what string) string {
-	text := []byte(l.take(l.bracket()))
+	text := []byte(l.consume(l.bracket()))
 	end := strings.ReplaceAll(string(text), "[", "]")
 	if isNewline(l.at(0)) {
 		l.char()
@@ -212,5 +212,5 @@ func (l *lexer) long(what string) string {
 		}
 		text = append(text, l.char())
 	}
-	return string(text) + l.take(len(end))
+	return string(text) + l.consume(len(end))
 }
